@@ -4,7 +4,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What a running command has at hand.</summary>
+/// <summary>
+/// The state of a running command: its parsed arguments, terminal and cancellation token. Also wraps command actions in
+/// the common error handling.
+/// </summary>
 internal sealed class CommandContext(ParseResult parsed, Terminal terminal, GlobalOptions globals, CancellationToken cancellation)
 {
     internal ParseResult Parsed => parsed;
@@ -15,21 +18,21 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
 
     internal TimeSpan Timeout => parsed.GetValue(globals.Timeout);
 
-    /// <summary>Whether somebody said how long to try.</summary>
+    /// <summary>Whether the user specified <c>--timeout</c>.</summary>
     internal bool IsTimeoutStated => parsed.GetResult(globals.Timeout) is { Implicit: false };
 
     internal CancellationToken Cancellation => cancellation;
 
-    /// <summary>Under which key the command writes; null when it does not, or not yet.</summary>
+    /// <summary>The idempotency key of the command's write; null if it has none yet.</summary>
     internal string? IdempotencyKey { get; set; }
 
-    /// <summary>What became of its write, once that is known.</summary>
+    /// <summary>The outcome of the command's write, once known.</summary>
     internal Outcome Outcome { get; set; }
 
-    /// <summary>The nodes it speaks to, as they were named; none for a command that speaks to no cluster.</summary>
+    /// <summary>The endpoints that the user specified; empty for a command that needs no cluster.</summary>
     internal ImmutableArray<Uri> Nodes { get; private set; } = [];
 
-    /// <summary>Them, as RAFT_ENDPOINTS names them.</summary>
+    /// <summary><see cref="Nodes"/> in the format of RAFT_ENDPOINTS.</summary>
     internal string Endpoints => string.Join(',', Nodes.Select(node => node.AbsoluteUri.TrimEnd('/')));
 
     /// <summary>Runs a command's action, and turns its failures into lines and exit codes.</summary>
@@ -43,7 +46,7 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
             }
             catch (ReaderLeftException)
             {
-                // Whoever takes the beginning alone has what he wants.
+                // The reader closed the pipe early, as head does. That is not an error.
                 return ExitCodes.Ok;
             }
             catch (OutputException unwritten)
@@ -60,7 +63,7 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
     /// <param name="terminal">Where it reads from and writes to.</param>
     /// <param name="globals">The options that every command knows.</param>
     /// <param name="action">What it does.</param>
-    /// <param name="tune">Changes how its client is made; null for as ever.</param>
+    /// <param name="tune">Adjusts the client's options; null keeps the defaults.</param>
     internal static Func<ParseResult, CancellationToken, Task<int>> ClientAction(
         Terminal terminal,
         GlobalOptions globals,
@@ -80,7 +83,8 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
         });
 
     /// <summary>
-    /// The file of a token may be a named pipe, which waits for its writer and knows nothing of signals.
+    /// Builds the client's options on another thread: the token file may be a named pipe, whose read blocks and ignores
+    /// signals.
     /// </summary>
     private static async Task<RaftClusterOptions> OptionsAsync(CommandContext context, GlobalOptions globals)
     {
@@ -96,7 +100,7 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
         }
     }
 
-    /// <summary>Says on standard error why the command did not do what was asked.</summary>
+    /// <summary>Reports a failure on standard error, and returns its exit code.</summary>
     internal int Fail(int exitCode, string code, string message, string? hint = null) =>
         new Failure(exitCode, code, message, hint).Report(terminal, Json);
 }

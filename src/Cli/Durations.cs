@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 /// <summary>Durations as people write them: <c>500ms</c>, <c>10s</c>, <c>5 min</c>, <c>1h30m</c>, <c>7d</c>; a bare number is seconds.</summary>
 internal static class Durations
 {
-    /// <summary>No timer runs for longer.</summary>
+    /// <summary>The maximum duration of a timer.</summary>
     private static readonly TimeSpan _longest = TimeSpan.FromDays(24);
 
     internal static bool TryParse(string text, out TimeSpan duration) =>
@@ -16,10 +16,10 @@ internal static class Durations
     /// <summary>Whether a unit was written.</summary>
     internal static bool HasUnit(string text) => text.AsSpan().TrimEnd("0123456789.").Length > 0;
 
-    /// <summary>How long something is waited for, or held.</summary>
+    /// <summary>Parses a timeout or TTL, up to the maximum of a timer.</summary>
     internal static TimeSpan Parse(ArgumentResult result) => Parse(result, _longest);
 
-    /// <summary>How long ago something was: any time.</summary>
+    /// <summary>Parses an age, which has no maximum.</summary>
     internal static TimeSpan ParseAge(ArgumentResult result) => Parse(result, TimeSpan.MaxValue);
 
     private static TimeSpan Parse(ArgumentResult result, TimeSpan longest)
@@ -37,7 +37,9 @@ internal static class Durations
         return duration;
     }
 
-    /// <summary>As <see cref="TryParse"/> reads it, in the largest unit that leaves a whole number.</summary>
+    /// <summary>
+    /// Formats a duration as <see cref="TryParse"/> reads it, in the largest unit that gives a whole number.
+    /// </summary>
     internal static string Typed(TimeSpan time) => time.TotalSeconds switch
     {
         >= 3600 and var seconds when seconds % 3600 == 0 => string.Create(CultureInfo.InvariantCulture, $"{seconds / 3600}h"),
@@ -45,7 +47,7 @@ internal static class Durations
         var seconds => string.Create(CultureInfo.InvariantCulture, $"{seconds}s"),
     };
 
-    /// <summary>As short as a table wants it: <c>42s</c>, <c>3m07s</c>, <c>5h02m</c>, <c>2d05h</c>.</summary>
+    /// <summary>Formats a duration compactly: <c>42s</c>, <c>3m07s</c>, <c>5h02m</c>, <c>2d05h</c>.</summary>
     internal static string Short(TimeSpan time) => time switch
     {
         { TotalMinutes: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{(int)time.TotalSeconds}s"),

@@ -1,6 +1,6 @@
 namespace RaftCluster.Cli;
 
-/// <summary>What <c>raftctl</c> tells scripts when it ends.</summary>
+/// <summary>The exit codes of <c>raftctl</c>.</summary>
 public static class ExitCodes
 {
     /// <summary>Done.</summary>
@@ -12,7 +12,10 @@ public static class ExitCodes
     /// <summary>The command line is wrong.</summary>
     public const int Usage = 2;
 
-    /// <summary>The precondition, or the fence, does not hold: nothing changed. Of a transaction: its conditions, and <c>else</c> was done.</summary>
+    /// <summary>
+    /// The precondition or the fence does not hold, and nothing changed. For a transaction: its conditions failed, and
+    /// <c>else</c> ran.
+    /// </summary>
     public const int PreconditionFailed = 3;
 
     /// <summary>No node could be reached, or there is no leader: nothing changed.</summary>
@@ -21,23 +24,23 @@ public static class ExitCodes
     /// <summary>Whether the write was applied is unknown.</summary>
     public const int OutcomeUnknown = 5;
 
-    /// <summary>The cluster refused the request: nothing changed unless the message says so.</summary>
+    /// <summary>The cluster rejected the request: nothing changed unless the message says so.</summary>
     public const int Refused = 6;
 
-    /// <summary>Something on this machine is in the way: a file, a folder, a port, a node that does not start.</summary>
+    /// <summary>A local problem: a file, a folder, a port, or a node that does not start.</summary>
     public const int Local = 7;
 
     /// <summary>Nodes at the same revision hold different data.</summary>
     public const int ReplicasDiffer = 8;
 
     /// <summary>The write is applied, but not on every voter's disk yet, as <c>--durability all</c> asks.</summary>
-    /// <remarks>A write that has not come back from its home site ends so too.</remarks>
+    /// <remarks>Also used for a write that has not yet replicated back from its home site.</remarks>
     public const int NotOnEveryDisk = 9;
 
-    /// <summary>A fault in raftctl itself.</summary>
+    /// <summary>A bug in raftctl itself.</summary>
     public const int Internal = 70;
 
-    /// <summary>The lock is held by another, and the wait is over.</summary>
+    /// <summary>Another owner holds the lock, and the wait has timed out.</summary>
     public const int NotAcquired = 75;
 
     /// <summary>The lock, or the lead, was lost while the command ran: it was stopped.</summary>

@@ -3,10 +3,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Why a command did not do what was asked, with the exit code that says so and what to do next.</summary>
+/// <summary>A command's failure: its exit code, error code, message, and a hint on what to do next.</summary>
 internal sealed record Failure(int ExitCode, string Code, string Message, string? Hint, Outcome Outcome = Outcome.NotApplied)
 {
-    /// <summary>The one switch from exceptions to exit codes; null for broken code.</summary>
+    /// <summary>
+    /// Maps an exception to a failure. Returns null for an unexpected exception, which indicates a bug.
+    /// </summary>
     internal static Failure? Of(Exception exception) => exception switch
     {
         EtcdException etcd => etcd.Failure,
@@ -48,11 +50,11 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
     };
 
     /// <summary>
-    /// What to do when a node's port answers, but not as it was spoken to; null for any other failure.
+    /// Returns advice for a port that responds with the wrong protocol or certificate; null for any other failure.
     /// </summary>
     /// <param name="unreachable">The failure.</param>
-    /// <param name="addresses">Where the addresses were stated.</param>
-    /// <param name="authorities">Where the CAs are stated.</param>
+    /// <param name="addresses">The option that specified the addresses, for the advice.</param>
+    /// <param name="authorities">The option that specifies the CAs, for the advice.</param>
     internal static string? OfMismatch(
         RaftClusterException unreachable, string addresses = "--endpoints", string authorities = "--ca or RAFT_CA")
     {
@@ -60,7 +62,7 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
         {
             switch (cause)
             {
-                // .NET has no other sign of it than its words.
+                // .NET distinguishes this case only by its message.
                 case System.Security.Authentication.AuthenticationException { Message: var said } when said.Contains("corrupted frame", StringComparison.Ordinal):
                     return $"That port speaks no TLS. If the nodes have no certificates, {addresses} begin with http://.";
                 case System.Security.Authentication.AuthenticationException { Message: var said } when said.Contains("does not name", StringComparison.Ordinal):
@@ -75,7 +77,7 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
         return null;
     }
 
-    /// <summary>What to do when no node could be spoken to.</summary>
+    /// <summary>Returns advice for when no node could be reached.</summary>
     private static string WayTo(ClusterUnavailableException unreachable)
     {
         for (var cause = unreachable.InnerException; cause is not null; cause = cause.InnerException)
@@ -90,8 +92,8 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
             ?? "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS.";
     }
 
-    /// <summary>Of a write that was sent with a key: how to send it again.</summary>
-    /// <remarks>A table without a leader keeps no keys, so its failures keep their own hint.</remarks>
+    /// <summary>Adds the advice to retry with the same idempotency key, for a write with an unknown outcome.</summary>
+    /// <remarks>A table without a leader stores no idempotency keys, so its failures keep their own hint.</remarks>
     internal Failure Keyed(string? key) =>
         key is null || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
         ? this
@@ -104,7 +106,7 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
 
     private string? Key { get; init; }
 
-    /// <summary>Says it on standard error and returns the exit code.</summary>
+    /// <summary>Prints the failure to standard error, and returns the exit code.</summary>
     internal int Report(Terminal terminal, bool json)
     {
         if (json)

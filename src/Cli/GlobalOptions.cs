@@ -9,7 +9,7 @@ namespace RaftCluster.Cli;
 /// <summary>The options that every command knows.</summary>
 internal sealed class GlobalOptions
 {
-    /// <summary>Where <c>raftctl up</c> puts three nodes when it is told nothing else.</summary>
+    /// <summary>The default endpoints of <c>raftctl up</c>.</summary>
     private const string DefaultEndpoints = "http://127.0.0.1:8001,http://127.0.0.1:8002,http://127.0.0.1:8003";
 
     internal Option<string?> Endpoints { get; } = new("--endpoints", "-e")
@@ -62,7 +62,7 @@ internal sealed class GlobalOptions
         DefaultValueFactory = _ => TimeSpan.FromSeconds(10),
     };
 
-    /// <summary>The nodes that were named, or null with the fault said on standard error.</summary>
+    /// <summary>Returns the specified endpoints. If one is invalid, prints the error and returns null.</summary>
     internal ImmutableArray<Uri>? EndpointsOf(ParseResult parsed, Terminal terminal)
     {
         var text = parsed.GetValue(Endpoints) ?? terminal.Environment("RAFT_ENDPOINTS");
@@ -97,9 +97,9 @@ internal sealed class GlobalOptions
         return endpoints.ToImmutable();
     }
 
-    /// <summary>How the client is made.</summary>
-    /// <exception cref="IOException">The file of the token, or of the CAs, can't be read, or is none.</exception>
-    /// <exception cref="ArgumentException">The token is none that a request can show.</exception>
+    /// <summary>Builds the client's options.</summary>
+    /// <exception cref="IOException">The token file or the CA file can't be read, or is invalid.</exception>
+    /// <exception cref="ArgumentException">The token can't be sent in a header.</exception>
     internal RaftClusterOptions ClientOptions(ParseResult parsed, Terminal terminal, ImmutableArray<Uri> endpoints, string? tokenFile = null, string? caFile = null)
     {
         var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
@@ -115,7 +115,8 @@ internal sealed class GlobalOptions
         var options = new RaftClusterOptions
         {
             Token = token,
-            // A lock is held for months, and tokens are renewed. A pipe can be read only once: it has no length.
+            // Reread the file, because a lock may be held for months while tokens rotate. A pipe, which has no length,
+            // can be read only once.
             TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
             Authorities = (caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA")) is { Length: > 0 } authorities ? ReadAuthorities(authorities, terminal) : null,
             CertificateFile = FileOf(parsed.GetValue(Certificate) ?? terminal.Environment("RAFT_CERT")),
@@ -123,25 +124,27 @@ internal sealed class GlobalOptions
             Time = terminal.Time,
             Endpoints = endpoints,
         };
-        // Only a stated timeout cuts off a transfer whose bytes still flow.
+        // Only an explicit timeout interrupts a transfer that is making progress.
         var isTimeoutStated = parsed.GetResult(Timeout) is { Implicit: false };
         return isTimeoutStated ? options with { Patience = parsed.GetValue(Timeout) } : options;
     }
 
     private static string? FileOf(string? stated) => string.IsNullOrEmpty(stated) ? null : stated;
 
-    /// <summary>The first line that is no comment: a node's own file of tokens may have more.</summary>
+    /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
     private static string ReadToken(string file, Terminal terminal) =>
         Token(file, TokenLines.Of(TextFile.Read(file)).FirstOrDefault().Text, terminal)
         ?? throw new IOException($"{file} holds no token.");
 
-    /// <summary>Files and shells leave line ends and marks around it.</summary>
+    /// <summary>
+    /// Validates a token, and trims the line breaks and byte-order marks that files and shells leave around it.
+    /// </summary>
     private static string? Token(string source, string? text, Terminal terminal)
     {
         var token = text?.Trim().Trim('\uFEFF').Trim();
         if (token is ['"', .., '"'] or ['\'', .., '\''])
         {
-            // Docker's files of variables keep them, and shells don't.
+            // Docker's env files keep the quotes, whereas shells remove them.
             terminal.Error.WriteLine($"raftctl: the token of {source} stands in quotes, which count as a part of it.");
         }
 

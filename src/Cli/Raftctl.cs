@@ -2,15 +2,15 @@ using System.CommandLine;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The commands of <c>raftctl</c>, put together.</summary>
+/// <summary>Builds the command tree of <c>raftctl</c>, parses the command line and runs the command.</summary>
 internal static class Raftctl
 {
-    /// <summary>A word that begins with '@' is a value's file, and no file of further words.</summary>
+    /// <summary>Disables response files, because an argument that starts with '@' names a value's file.</summary>
     internal static readonly ParserConfiguration Grammar = new() { ResponseFileTokenReplacer = null };
 
     internal static async Task<int> RunAsync(string[] args, Terminal terminal, CancellationToken cancellation)
     {
-        // As other programs have it: 'raftctl help put' and 'raftctl version'.
+        // Accept the common forms 'raftctl help put' and 'raftctl version'.
         args = args is ["help", .. var about] ? [.. about, "--help"] : args is ["version"] ? ["--version"] : args;
         var parsed = Root(terminal).Parse(args, Grammar);
         if (LockCommand.MeansList(parsed))
@@ -18,7 +18,7 @@ internal static class Raftctl
             parsed = Root(terminal).Parse(LockCommand.ForList(args), Grammar);
         }
 
-        // What else is wrong follows from words that were taken for others.
+        // Report misread arguments first, because other errors follow from them.
         var fault = RunningCommand.FaultOf(parsed)
             ?? (parsed.Errors.Count > 0 ? null : ParseFaults.OfValue(parsed, terminal.IsPiped));
         string[] faults = fault is not null ? [fault] : parsed.Errors.Count > 0 ? [.. ParseFaults.Of(parsed)] : [];
@@ -54,7 +54,7 @@ internal static class Raftctl
             Output = terminal.Out,
             Error = terminal.Error,
             EnableDefaultExceptionHandler = false,
-            // Signals are this program's own: a second one must be able to hurry the first.
+            // raftctl handles signals itself, so that a second one can force the shutdown.
             ProcessTerminationTimeout = null,
         };
         return await parsed.InvokeAsync(surroundings, cancellation);
@@ -110,7 +110,7 @@ internal static class Raftctl
             CompletionCommand.Create(terminal),
             ExitCodesCommand.Create(terminal, globals),
         };
-        // Keys and values begin with a slash more often than people ask for help so.
+        // An argument that starts with a slash is more likely a key or value than a request for help.
         var help = root.Options.OfType<System.CommandLine.Help.HelpOption>().Single();
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");

@@ -1,6 +1,6 @@
 namespace RaftCluster.Cli;
 
-/// <summary>The reason why a node gave no answer, in a few words.</summary>
+/// <summary>The reason why a node gave no response, in a few words.</summary>
 internal static class RootCause
 {
     /// <summary>The innermost message. Below a timeout there is only the runtime's account of how it closed the connection.</summary>

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Ctrl-C and its kin: the first asks to stop, the second not to wait.</summary>
+/// <summary>
+/// Handles SIGINT, SIGTERM and SIGHUP. The first signal requests a graceful stop, and the second an immediate one.
+/// </summary>
 internal sealed class Signals : IDisposable
 {
     private readonly CancellationTokenSource _stop = new();
@@ -20,7 +22,7 @@ internal sealed class Signals : IDisposable
 
     internal CancellationToken Hurry => _hurry.Token;
 
-    /// <summary>Each signal that comes in, for who passes them on.</summary>
+    /// <summary>Publishes each signal, for code that forwards them.</summary>
     internal SignalRelay Relay { get; } = new();
 
     public void Dispose()
@@ -37,13 +39,13 @@ internal sealed class Signals : IDisposable
     private void On(PosixSignalContext signal)
     {
         signal.Cancel = true;
-        // In this order: who begins to listen, and then sees that nothing asks it to stop, has missed nothing.
+        // Cancel first: a listener that subscribes and then finds no cancellation has missed no signal.
         (_stop.IsCancellationRequested ? _hurry : _stop).Cancel();
         Relay.Tell(signal.Signal);
     }
 }
 
-/// <summary>Tells of signals as they come in.</summary>
+/// <summary>Publishes signals as they arrive.</summary>
 internal sealed class SignalRelay
 {
     internal event Action<PosixSignal>? Received;

@@ -2,7 +2,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Where a command reads from and writes to.</summary>
+/// <summary>A command's environment: its standard streams, environment variables, clock and signals.</summary>
 internal sealed class Terminal
 {
     /// <summary>Text to standard output.</summary>
@@ -11,7 +11,7 @@ internal sealed class Terminal
     /// <summary>Bytes to standard output: values as they are.</summary>
     internal required Stream OutBytes { get; init; }
 
-    /// <summary>What is for people: failures, hints.</summary>
+    /// <summary>Standard error, for failures and hints.</summary>
     internal required TextWriter Error { get; init; }
 
     /// <summary>Standard input.</summary>
@@ -23,13 +23,15 @@ internal sealed class Terminal
     /// <summary>Whether another program or a file gives the input.</summary>
     internal bool IsPiped { get; init; }
 
-    /// <summary>The words that run this program; null where it is no process of its own.</summary>
+    /// <summary>The command line that runs this program; null if it is not a separate process.</summary>
     internal string[]? Program { get; init; }
 
-    /// <summary>Whether whoever read the output has left, as <c>head</c> does: there is no use in going on.</summary>
+    /// <summary>
+    /// Whether the output's reader has closed the pipe, as <c>head</c> does, so that the command can stop.
+    /// </summary>
     internal Func<bool> IsUnread { get; init; } = static () => false;
 
-    /// <summary>Whether a person sees the output.</summary>
+    /// <summary>Whether standard output is a terminal.</summary>
     internal required bool IsInteractive { get; init; }
 
     /// <summary>Looks up an environment variable.</summary>
@@ -38,7 +40,7 @@ internal sealed class Terminal
     /// <summary>The clock.</summary>
     internal TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>Ends when stopping must not wait any longer: the second Ctrl-C.</summary>
+    /// <summary>Cancelled by the second Ctrl-C, which requests an immediate stop.</summary>
     internal CancellationToken Hurry { get; init; }
 
     /// <summary>The signals that this process gets.</summary>
@@ -53,14 +55,14 @@ internal sealed class Terminal
         Interactive = IsInteractive ? InteractionSupport.Detect : InteractionSupport.No,
     });
 
-    /// <summary>This process's own.</summary>
+    /// <summary>Creates the terminal of this process.</summary>
     internal static Terminal OfProcess(Signals signals)
     {
         var output = StandardOutput.Open(Descriptors.Output, Loss.Told);
         var isInteractive = !Console.IsOutputRedirected && Descriptors.IsGiven(Descriptors.Output);
         return new Terminal
         {
-            // What draws on a terminal looks for the runtime's own.
+            // The drawing library recognizes a terminal only by the runtime's own writer.
             Out = isInteractive ? Console.Out : output.AsText(),
             OutBytes = StandardOutput.Open(Descriptors.Output, Loss.Fatal),
             Error = Console.IsErrorRedirected || !Descriptors.IsGiven(Descriptors.Error) ? StandardOutput.Open(Descriptors.Error, Loss.Ignored).AsText() : Console.Error,

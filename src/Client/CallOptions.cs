@@ -2,74 +2,99 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Client;
 
-/// <summary>How one read is to be answered.</summary>
+/// <summary>Options for a single read.</summary>
 public sealed record ReadOptions
 {
-    /// <summary>How fresh it must be; null for the client's <see cref="RaftClusterOptions.Consistency"/>.</summary>
+    /// <summary>
+    /// How fresh the result must be; null uses the client's <see cref="RaftClusterOptions.Consistency"/>.
+    /// </summary>
     public Consistency? Consistency { get; init; }
 
     /// <summary>
-    /// Whether, without <see cref="Consistency"/>, the table decides instead of the client: a table without a leader by
-    /// its <c>r</c>, and any other one for a linearizable read.
+    /// Whether to use the table's default instead of the client's when <see cref="Consistency"/> is null. The default
+    /// is <c>r</c> for a table without a leader, and a linearizable read for any other table.
     /// </summary>
     public bool UseTableConsistency { get; init; }
 
-    /// <summary>With <see cref="Client.Consistency.Bounded"/>: how far behind the leader the answer may be.</summary>
+    /// <summary>With <see cref="Client.Consistency.Bounded"/>: how far behind the leader the response may be.</summary>
     public TimeSpan? MaxStaleness { get; init; }
 
-    /// <summary>Reads the rows as they were at this revision; null for now.</summary>
+    /// <summary>The past revision to read at; null reads the current rows.</summary>
     public long? Revision { get; init; }
 
-    /// <summary>How long to try; null for the client's <see cref="RaftClusterOptions.Patience"/>.</summary>
+    /// <summary>
+    /// The timeout of the call, including retries; null uses <see cref="RaftClusterOptions.Patience"/>.
+    /// </summary>
     public TimeSpan? Patience { get; init; }
 
-    /// <summary>In a table without a leader: how many copies must answer; null for what the table says.</summary>
+    /// <summary>
+    /// For a table without a leader: the number of replicas that must respond; null uses the table's setting.
+    /// </summary>
     public Quorum? R { get; init; }
 
-    /// <summary>In a table without a leader: whether fewer copies are enough when the others are out of reach; null for what the table says.</summary>
+    /// <summary>
+    /// For a table without a leader: whether fewer replicas suffice when the others are unreachable; null uses the
+    /// table's setting.
+    /// </summary>
     public bool? Sloppy { get; init; }
 
     internal static ReadOptions Default { get; } = new();
 }
 
-/// <summary>How one write is to be made.</summary>
+/// <summary>Options for a single write.</summary>
 public sealed record WriteOptions
 {
-    /// <summary>What must hold for the write to happen.</summary>
+    /// <summary>The condition that must hold for the write to be applied.</summary>
     public Precondition When { get; init; }
 
-    /// <summary>Whether a refusal is an exception; null for <see cref="RaftClusterOptions.ThrowOnRefusal"/>.</summary>
+    /// <summary>
+    /// Whether a rejected write throws an exception; null uses <see cref="RaftClusterOptions.ThrowOnRefusal"/>.
+    /// </summary>
     public bool? ThrowOnRefusal { get; init; }
 
-    /// <summary>When it counts as done.</summary>
+    /// <summary>How durable the write must be before it is acknowledged.</summary>
     public Durability Durability { get; init; }
 
     /// <summary>The value's media type; null for none (the node then stores <c>application/octet-stream</c>).</summary>
     public string? ContentType { get; init; }
 
-    /// <summary>The row goes away when this time is over; null for never. Excludes <see cref="Lease"/>; for a put alone.</summary>
+    /// <summary>
+    /// The time after which the row expires; null for never. Applies only to a put, and can't be combined with
+    /// <see cref="Lease"/>.
+    /// </summary>
     /// <remarks>
-    /// In a table without a leader a patch takes it too, null means the table's default, and
-    /// <see cref="Timeout.InfiniteTimeSpan"/> never.
+    /// In a table without a leader it also applies to a patch. There, null means the table's default, and
+    /// <see cref="Timeout.InfiniteTimeSpan"/> means never.
     /// </remarks>
     public TimeSpan? TimeToLive { get; init; }
 
-    /// <summary>The row goes away with this lease; null for none. For a put alone.</summary>
+    /// <summary>
+    /// The lease to attach the row to, so that the row is deleted when the lease ends; null for none. Applies only to a
+    /// put.
+    /// </summary>
     public long? Lease { get; init; }
 
-    /// <summary>The write happens only while all these grants of locks are the current ones.</summary>
+    /// <summary>The write is applied only if each of these fences is still the current grant of its lock.</summary>
     public ImmutableArray<Fence> Fences { get; init; } = [];
 
-    /// <summary>Under which key it is sent, so that it may be sent again.</summary>
+    /// <summary>The idempotency key to send, which makes the write safe to retry.</summary>
     public Idempotency Idempotency { get; init; }
 
-    /// <summary>How long to try; null for the client's <see cref="RaftClusterOptions.Patience"/>.</summary>
+    /// <summary>
+    /// The timeout of the call, including retries; null uses <see cref="RaftClusterOptions.Patience"/>.
+    /// </summary>
     public TimeSpan? Patience { get; init; }
 
-    /// <summary>In a table without a leader: how many disks must have the write; null for what the table says.</summary>
+    /// <summary>
+    /// For a table without a leader: the number of replicas that must have the write on disk; null uses the table's
+    /// setting.
+    /// </summary>
     public Quorum? W { get; init; }
 
-    /// <summary>In a table without a leader: whether fewer copies are enough when the others are out of reach; null for what the table says.</summary>
+    /// <summary>
+    /// For a table without a leader: whether fewer replicas suffice when the others are unreachable; null uses the
+    /// table's setting.
+    /// </summary>
     public bool? Sloppy { get; init; }
 
     /// <summary>In a table that records conflicts: the context of the versions that the write replaces, as <see cref="Row.Context"/>; null for none.</summary>
@@ -77,8 +102,9 @@ public sealed record WriteOptions
     public string? Resolve { get; init; }
 
     /// <summary>
-    /// In a table without a leader: how long ago an earlier call began that may have made this very write; null for
-    /// none. If another write may have followed that call, this one does nothing, and its outcome is unknown.
+    /// For a table without a leader: the time since the start of an earlier call that may have made this same write;
+    /// null if there was none. If another write may have followed that call, this one does nothing, and its outcome is
+    /// unknown.
     /// </summary>
     public TimeSpan? RepeatsAfter { get; init; }
 

@@ -15,10 +15,10 @@ public sealed record ClusterStatus
     /// <summary><c>leader</c>, <c>follower</c>, <c>candidate</c> or <c>learner</c>.</summary>
     public required string Role { get; init; }
 
-    /// <summary>Who leads, as far as this node knows.</summary>
+    /// <summary>The leader, as far as this node knows.</summary>
     public LeaderInfo? Leader { get; init; }
 
-    /// <summary>Its term.</summary>
+    /// <summary>The node's current Raft term.</summary>
     public long Term { get; init; }
 
     /// <summary>The last index of its log.</summary>
@@ -30,28 +30,32 @@ public sealed record ClusterStatus
     /// <summary>The last index it applied.</summary>
     public long AppliedIndex { get; init; }
 
-    /// <summary>Its revision.</summary>
+    /// <summary>The node's current revision.</summary>
     public long Revision { get; init; }
 
     /// <summary>The running hash over what it applied: equal on all nodes at equal revisions.</summary>
     public string? StateHash { get; init; }
 
-    /// <summary>Why this node can't connect to the leader although it hears it; null when it can.</summary>
+    /// <summary>
+    /// Why this node can't connect to the leader although it receives the leader's messages; null if it can.
+    /// </summary>
     public string? LeaderUnreachable { get; init; }
 
     /// <summary>Why this node is being rebuilt from the others; null when it is not.</summary>
     public string? Rebuilding { get; init; }
 
-    /// <summary>Of how many tables without a leader the others have yet to fill this node's copy.</summary>
+    /// <summary>
+    /// The number of tables without a leader whose replica on this node is still being filled by the others.
+    /// </summary>
     public int IncompleteCopies { get; init; }
 
-    /// <summary>Whether this node leaves leading to the others, for maintenance.</summary>
+    /// <summary>Whether this node is drained, that is, kept from leading for maintenance.</summary>
     public bool Drained { get; init; }
 
-    /// <summary>What its disk holds, and how much room is left; null when it does not say.</summary>
+    /// <summary>The node's disk usage and free space; null if not reported.</summary>
     public DiskInfo? Disk { get; init; }
 
-    /// <summary>The backups that the node makes by itself; null when it makes none.</summary>
+    /// <summary>The status of the node's scheduled backups; null if it makes none.</summary>
     public BackupStatus? Backup { get; init; }
 
     /// <summary>The version of the product that the node runs.</summary>
@@ -63,10 +67,12 @@ public sealed record ClusterStatus
     /// <summary>Its process id, on its own machine.</summary>
     public int? Pid { get; init; }
 
-    /// <summary>Up to which version entries are proposed in the cluster: all members can apply them.</summary>
+    /// <summary>
+    /// The cluster's state version: the newest format of log entries that may be proposed. All members can apply it.
+    /// </summary>
     public int? StateVersion { get; init; }
 
-    /// <summary>Up to which version this node can apply entries.</summary>
+    /// <summary>The newest state version that this node can apply.</summary>
     public int? OwnStateVersion { get; init; }
 
     /// <summary>All members.</summary>
@@ -77,19 +83,19 @@ public sealed record ClusterStatus
     }
 }
 
-/// <summary>How the backups are that a node makes by itself.</summary>
+/// <summary>The status of a node's scheduled backups.</summary>
 /// <param name="Folder">The folder, on the node's machine.</param>
-/// <param name="File">The newest one; null for none yet.</param>
+/// <param name="File">The newest backup file; null if there is none yet.</param>
 /// <param name="Kind"><c>full</c> or <c>increment</c>.</param>
 /// <param name="At">When it was made.</param>
 /// <param name="Revision">The revision that it reaches.</param>
 /// <param name="Bytes">Its length.</param>
 /// <param name="Next">When the next one is due.</param>
-/// <param name="Error">Why the last try failed; null when it did not.</param>
+/// <param name="Error">Why the last attempt failed; null if it succeeded.</param>
 public sealed record BackupStatus(
     string Folder, string? File, string? Kind, DateTimeOffset? At, long? Revision, long? Bytes, DateTimeOffset? Next, string? Error);
 
-/// <summary>Who leads.</summary>
+/// <summary>The id and address of a cluster's leader.</summary>
 /// <param name="Id">Its id.</param>
 /// <param name="Url">The base URL of its HTTP API.</param>
 public sealed record LeaderInfo(string Id, Uri? Url);
@@ -109,23 +115,25 @@ public sealed record MemberInfo
     /// <summary>The address on which it speaks to the other nodes.</summary>
     public string? Peer { get; init; }
 
-    /// <summary>The last index known to be on its disk; null when the asked node can't know.</summary>
+    /// <summary>
+    /// The last log index known to be on the member's disk; null if the responding node does not know.
+    /// </summary>
     public long? MatchIndex { get; init; }
 
-    /// <summary>How many entries it is behind; null when the asked node can't know.</summary>
+    /// <summary>The number of entries that the member is behind; null if the responding node does not know.</summary>
     public long? Lag { get; init; }
 
-    /// <summary>Milliseconds since it was last heard of.</summary>
+    /// <summary>The milliseconds since the last contact with the member.</summary>
     public double? LastContactMs { get; init; }
 
-    /// <summary>Up to which version it can apply entries, as it told the asked node; null when it has not.</summary>
+    /// <summary>The newest state version that the member can apply; null if it has not reported one.</summary>
     public int? StateVersion { get; init; }
 
-    /// <summary>A snapshot on its way to it; null for none.</summary>
+    /// <summary>The snapshot that is being sent to the member; null for none.</summary>
     public SnapshotInfo? Snapshot { get; init; }
 }
 
-/// <summary>What a node's disk holds, by what it is; all in bytes.</summary>
+/// <summary>A node's disk usage by category, in bytes.</summary>
 public sealed record DiskInfo
 {
     /// <summary>The node's data folder.</summary>
@@ -134,28 +142,31 @@ public sealed record DiskInfo
     /// <summary>The disk's size.</summary>
     public long Total { get; init; }
 
-    /// <summary>What is free of it.</summary>
+    /// <summary>The free space.</summary>
     public long Free { get; init; }
 
-    /// <summary>What is to stay free: <c>--disk-reserve</c>.</summary>
+    /// <summary>The space that must stay free: <c>--disk-reserve</c>.</summary>
     public long Reserve { get; init; }
 
-    /// <summary>What must be free beside that, for rewriting files.</summary>
+    /// <summary>The working space needed for rewriting files, in addition to the reserve.</summary>
     public long Working { get; init; }
 
-    /// <summary>Whether there is less than both: then only what makes room is written.</summary>
+    /// <summary>
+    /// Whether the free space is below the reserve plus the working space. The node then accepts only writes that free
+    /// space.
+    /// </summary>
     public bool Low { get; init; }
 
     /// <summary>The log.</summary>
     public long Log { get; init; }
 
-    /// <summary>The log's next file, kept ready.</summary>
+    /// <summary>The preallocated next log file.</summary>
     public long Spare { get; init; }
 
     /// <summary>The rows with their history.</summary>
     public long Rows { get; init; }
 
-    /// <summary>The copy of the tables without a leader, with its log.</summary>
+    /// <summary>The replicas of tables without a leader, with their log.</summary>
     public long Copies { get; init; }
 
     /// <summary>Snapshots that are being received or sent, beyond what they share with the rows.</summary>
@@ -171,18 +182,18 @@ public sealed record DiskInfo
     public long Other { get; init; }
 }
 
-/// <summary>A snapshot on its way.</summary>
-/// <param name="Index">The entry it stands at.</param>
+/// <summary>The progress of a snapshot transfer.</summary>
+/// <param name="Index">The index of the last log entry that the snapshot covers.</param>
 /// <param name="Bytes">How many bytes have arrived.</param>
-/// <param name="TotalBytes">How many it has.</param>
+/// <param name="TotalBytes">The snapshot's total size.</param>
 public sealed record SnapshotInfo(long Index, long Bytes, long TotalBytes)
 {
-    /// <summary>Whether the member's disk has no room for it. Only that member knows.</summary>
+    /// <summary>Whether the member lacks the free space for the snapshot. Only that member reports this.</summary>
     public bool LacksRoom { get; init; }
 }
 
 /// <summary>Whether one node is ready to serve: <c>GET /readyz</c>.</summary>
 /// <param name="Endpoint">The node that was asked.</param>
 /// <param name="Ready">Whether it serves.</param>
-/// <param name="Report">Its lines, one a check.</param>
+/// <param name="Report">The node's report, with one line per check.</param>
 public sealed record NodeHealth(Uri Endpoint, bool Ready, string Report);

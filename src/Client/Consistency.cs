@@ -3,7 +3,7 @@ namespace RaftCluster.Client;
 /// <summary>How fresh a read must be: the header <c>Raft-Consistency</c>.</summary>
 public enum Consistency
 {
-    /// <summary>As if there were one copy: every write that was answered before is seen.</summary>
+    /// <summary>The read sees every write that was acknowledged before it started.</summary>
     Linearizable,
 
     /// <summary>At least as new as what this client has written and read; see <see cref="RaftClusterClient.SessionToken"/>.</summary>
@@ -12,11 +12,11 @@ public enum Consistency
     /// <summary>At most <see cref="ReadOptions.MaxStaleness"/> behind the leader.</summary>
     Bounded,
 
-    /// <summary>Whatever the asked node holds now.</summary>
+    /// <summary>The read returns whatever the contacted node has now, which may be stale.</summary>
     Local,
 }
 
-/// <summary>When a write counts as done: the header <c>Raft-Durability</c>.</summary>
+/// <summary>How durable a write must be before it is acknowledged: the header <c>Raft-Durability</c>.</summary>
 public enum Durability
 {
     /// <summary>A majority of the voters has it on disk.</summary>
@@ -25,7 +25,9 @@ public enum Durability
     /// <summary>Every voter has it on disk.</summary>
     All,
 
-    /// <summary>The leader has it on disk: it may be lost, and the answer is <see cref="PutResult.Accepted"/>.</summary>
+    /// <summary>
+    /// The leader has it on disk: it may be lost, and the response is <see cref="PutResult.Accepted"/>.
+    /// </summary>
     Leader,
 }
 

@@ -4,8 +4,8 @@ using System.Globalization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Names one grant of a lock. A write that carries it happens only while that grant is the lock's current one, so that a
-/// holder that was taken for dead can't write behind its successor's back.
+/// A fencing token, which identifies one grant of a lock. A write that carries it is applied only while that grant is
+/// current, so a former holder that was presumed dead can't interfere with its successor.
 /// </summary>
 /// <param name="Lock">The lock's name.</param>
 /// <param name="Number">The grant's number, which grows with every grant.</param>
@@ -18,15 +18,18 @@ public readonly record struct Fence(string Lock, long Number)
 
     /// <summary>Reads <c>name;N</c>.</summary>
     /// <param name="text">The text.</param>
-    /// <exception cref="FormatException">It is no fence.</exception>
+    /// <exception cref="FormatException">The text is not a fence.</exception>
     public static Fence Parse(string text) => TryParse(text, out var fence)
         ? fence
         : throw new FormatException($"'{text}' is not a fence; it is written name;N, with N from 1.");
 
-    /// <summary>Reads <c>name;N</c>, the name percent-encoded where it holds <c>, ; %</c> or what a header can't.</summary>
+    /// <summary>
+    /// Tries to parse <c>name;N</c>. In the name, <c>, ; %</c> and characters not allowed in a header are
+    /// percent-encoded.
+    /// </summary>
     /// <param name="text">The text.</param>
-    /// <param name="fence">What it names.</param>
-    /// <returns>Whether it is one.</returns>
+    /// <param name="fence">The parsed fence.</param>
+    /// <returns>Whether the text is a valid fence.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, out Fence fence)
     {
         fence = default;

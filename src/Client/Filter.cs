@@ -13,44 +13,44 @@ public enum Comparison
     /// <summary>They differ.</summary>
     NotEqual,
 
-    /// <summary>The row's is less.</summary>
+    /// <summary>The row's value is less than the operand.</summary>
     Less,
 
-    /// <summary>The row's is less or equal.</summary>
+    /// <summary>The row's value is less than or equal to the operand.</summary>
     LessOrEqual,
 
-    /// <summary>The row's is greater.</summary>
+    /// <summary>The row's value is greater than the operand.</summary>
     Greater,
 
-    /// <summary>The row's is greater or equal.</summary>
+    /// <summary>The row's value is greater than or equal to the operand.</summary>
     GreaterOrEqual,
 }
 
-/// <summary>What must hold of a column for a row to be listed: <c>where=column:op:value</c>.</summary>
+/// <summary>A condition on a column that a row must meet to be listed: <c>where=column:op:value</c>.</summary>
 /// <param name="Column">The column's name.</param>
-/// <param name="Comparison">How it is compared.</param>
+/// <param name="Comparison">The comparison operator.</param>
 /// <param name="Value">
-/// With what, as text; the node reads it by the column's type. <c>null</c> is null, and text in double quotes is a JSON string, so what
-/// somebody has typed goes by <see cref="Equal"/>.
+/// The operand as text, which the node parses by the column's type. <c>null</c> means null, and text in double quotes
+/// is a JSON string, so use <see cref="Equal"/> for user input.
 /// </param>
 public readonly record struct Filter(string Column, Comparison Comparison, string Value)
 {
-    /// <summary>The column equals a text.</summary>
+    /// <summary>Creates a filter that matches a column equal to a string.</summary>
     /// <param name="column">The column's name.</param>
     /// <param name="value">The text.</param>
     public static Filter Equal(string column, string value) =>
         new(column, Comparison.Equal, $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"");
 
-    /// <summary>A comparison with a number.</summary>
+    /// <summary>Creates a filter that compares a column with a number.</summary>
     /// <param name="column">The column's name.</param>
-    /// <param name="comparison">How it is compared.</param>
-    /// <param name="value">With what.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="value">The number to compare with.</param>
     public static Filter Number(string column, Comparison comparison, decimal value) =>
         new(column, comparison, value.ToString(CultureInfo.InvariantCulture));
 
     /// <summary>Reads <c>column:op:value</c>, with <c>op</c> one of <c>eq ne lt le gt ge</c>; the value may hold colons.</summary>
     /// <param name="text">The text.</param>
-    /// <exception cref="FormatException">It is no filter.</exception>
+    /// <exception cref="FormatException">The text is not a filter.</exception>
     public static Filter Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

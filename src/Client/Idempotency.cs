@@ -1,12 +1,12 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Whether a write carries an <c>Idempotency-Key</c>, under which the cluster keeps its first answer. With a key a write of
-/// which nobody knows whether it happened is sent again, to any node, and still happens once.
+/// Selects a write's <c>Idempotency-Key</c>. The cluster stores its first response under that key, so a write with an
+/// unknown outcome can be retried at any node and is still applied only once.
 /// </summary>
 public readonly record struct Idempotency
 {
-    /// <summary>The longest key, in characters.</summary>
+    /// <summary>The maximum length of a key, in characters.</summary>
     public const int LongestKey = 128;
 
     private readonly string? _key;
@@ -14,15 +14,19 @@ public readonly record struct Idempotency
 
     private Idempotency(string? key, bool off) => (_key, _off) = (key, off);
 
-    /// <summary>The client makes a key of its own for each call, unless <see cref="RaftClusterOptions.Idempotent"/> is off.</summary>
+    /// <summary>
+    /// The client generates a key for each call, unless <see cref="RaftClusterOptions.Idempotent"/> is off.
+    /// </summary>
     public static Idempotency Automatic => default;
 
     /// <summary>No key: a write whose outcome is unknown is never sent again.</summary>
     public static Idempotency None => new(null, off: true);
 
-    /// <summary>This key, for a write that must happen once even if this process dies and another repeats it.</summary>
+    /// <summary>
+    /// Uses the given key, for a write that must be applied once even if this process dies and another retries it.
+    /// </summary>
     /// <param name="key">1 to 128 printable ASCII characters.</param>
-    /// <exception cref="ArgumentException">It is none.</exception>
+    /// <exception cref="ArgumentException">The key is empty, too long, or has other characters.</exception>
     public static Idempotency Key(string key)
     {
         ArgumentException.ThrowIfNullOrEmpty(key);
@@ -37,8 +41,8 @@ public readonly record struct Idempotency
     }
 
     /// <summary>
-    /// As <see cref="Key"/>, for a key that no call has used. Only such a key goes with a change of a sum without a
-    /// leader.
+    /// Like <see cref="Key"/>, for a key that no earlier call has used. A change to a sum in a table without a leader
+    /// accepts only such a key.
     /// </summary>
     /// <inheritdoc cref="Key"/>
     public static Idempotency NewKey(string key) => Key(key) with { IsNew = true };

@@ -6,8 +6,9 @@ using System.Text.Unicode;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Keys as text. The keys of <c>kv</c> may be any bytes, as programs for etcd write them: a byte that is no part of UTF-8 stands in text as
-/// the character U+DC00 plus the byte, which no other text has. So every key has its own text, and each text its key.
+/// Converts between binary keys and strings. A key of <c>kv</c> may be any bytes, as etcd's clients write them. A byte
+/// that is not valid UTF-8 is represented by the character U+DC00 plus the byte, which valid text never contains, so
+/// the conversion is lossless.
 /// </summary>
 public static class KeyText
 {
@@ -15,7 +16,7 @@ public static class KeyText
 
     private static readonly UTF8Encoding _strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <summary>The text of a key.</summary>
+    /// <summary>Converts a key's bytes to a string.</summary>
     /// <param name="key">The key's bytes.</param>
     public static string Of(ReadOnlySpan<byte> key)
     {
@@ -43,9 +44,11 @@ public static class KeyText
         return text.ToString();
     }
 
-    /// <summary>The bytes of a key.</summary>
+    /// <summary>Converts a string to a key's bytes.</summary>
     /// <param name="key">Its text.</param>
-    /// <exception cref="ArgumentException">It has half a surrogate pair that stands for no byte.</exception>
+    /// <exception cref="ArgumentException">
+    /// The string has an unpaired surrogate that does not represent a byte.
+    /// </exception>
     public static byte[] ToBytes(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -53,7 +56,7 @@ public static class KeyText
         var rest = key.AsSpan();
         while (!rest.IsEmpty)
         {
-            // Up to a character that stands for a byte: one that is no second half of a pair.
+            // Scan up to the next escaped byte, skipping surrogate pairs.
             var plain = 0;
             while (plain < rest.Length && !IsByte(rest[plain]))
             {
@@ -81,7 +84,7 @@ public static class KeyText
         return bytes.WrittenSpan.ToArray();
     }
 
-    /// <summary>Whether a key has bytes that are no text.</summary>
+    /// <summary>Whether a key contains bytes that are not valid UTF-8.</summary>
     /// <param name="key">Its text.</param>
     public static bool HasBytes(string key)
     {
@@ -101,11 +104,11 @@ public static class KeyText
         return false;
     }
 
-    /// <summary>Text as the value of a parameter.</summary>
+    /// <summary>Percent-encodes text for a query parameter.</summary>
     internal static string Escape(string text) =>
         HasBytes(text) ? string.Concat(ToBytes(text).Select(static octet => $"%{octet:X2}")) : Uri.EscapeDataString(text);
 
-    /// <summary>Writes a key as the API has it.</summary>
+    /// <summary>Writes a key as <c>key</c>, or as <c>key64</c> if it is not valid UTF-8.</summary>
     internal static void Write(Utf8JsonWriter json, string key)
     {
         if (HasBytes(key))
@@ -118,7 +121,7 @@ public static class KeyText
         }
     }
 
-    /// <summary>Reads a key as the API has it.</summary>
+    /// <summary>Reads a key from <c>key64</c> or <c>key</c>.</summary>
     internal static string Read(JsonElement of) =>
         of.TryGetProperty("key64", out var bytes) ? Of(bytes.GetBytesFromBase64()) : of.GetProperty("key").GetString()!;
 

@@ -2,7 +2,7 @@ using System.Collections.ObjectModel;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a node says of itself, for who looks for a fault: <c>GET /v1/node</c>.</summary>
+/// <summary>A node's diagnostic report: <c>GET /v1/node</c>.</summary>
 public sealed record NodeReport
 {
     /// <summary>Its id.</summary>
@@ -26,16 +26,16 @@ public sealed record NodeReport
     /// <summary>When it started, by its clock.</summary>
     public DateTimeOffset StartedAt { get; init; }
 
-    /// <summary>What its clock said when it answered.</summary>
+    /// <summary>The time on the node's clock when it responded.</summary>
     public DateTimeOffset Now { get; init; }
 
-    /// <summary>Where its system takes its time from, as Linux names it.</summary>
+    /// <summary>The system's clock source, as Linux names it.</summary>
     public string? ClockSource { get; init; }
 
-    /// <summary>How long its log's syncs took lately; null when there were none.</summary>
+    /// <summary>The recent latency of log syncs; null if there were none.</summary>
     public LatencyInfo? Sync { get; init; }
 
-    /// <summary>The other nodes, and how long they took to answer its heartbeats.</summary>
+    /// <summary>The other nodes, with their heartbeat round-trip times.</summary>
     public IReadOnlyList<PeerInfo> Peers
     {
         get => field ?? []; // What is read from JSON without it has null here.
@@ -51,13 +51,13 @@ public sealed record NodeReport
     /// <summary>The time of the last write that it has applied; null for none.</summary>
     public DateTimeOffset? LastWriteAt { get; init; }
 
-    /// <summary>Its copy of the tables without a leader; null when there is no such table.</summary>
+    /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 
     /// <summary>Its certificate; null when nothing is encrypted.</summary>
     public CertificateInfo? Certificate { get; init; }
 
-    /// <summary>The silence of a leader after which it stands for election, in milliseconds.</summary>
+    /// <summary>The election timeout, in milliseconds.</summary>
     public double ElectionTimeoutMs { get; init; }
 
     /// <summary>How often it sends a heartbeat when it leads, in milliseconds.</summary>
@@ -72,7 +72,7 @@ public sealed record NodeReport
     /// <summary>How many revisions stay readable; null for all.</summary>
     public long? KeepRevisions { get; init; }
 
-    /// <summary>The options that were stated at its start, without secrets.</summary>
+    /// <summary>The options that the node was started with, without secrets.</summary>
     public IReadOnlyDictionary<string, string> Options
     {
         get => field ?? ReadOnlyDictionary<string, string>.Empty;
@@ -80,16 +80,16 @@ public sealed record NodeReport
     }
 }
 
-/// <summary>How long something took lately, in milliseconds.</summary>
-/// <param name="Count">How often it was done since the start.</param>
-/// <param name="P50Ms">Half of the last times took no longer.</param>
-/// <param name="P99Ms">99 of 100 of the last times took no longer.</param>
-/// <param name="MaxMs">The longest of the last times.</param>
+/// <summary>Recent latencies of an operation, in milliseconds.</summary>
+/// <param name="Count">The number of operations since the node started.</param>
+/// <param name="P50Ms">The median of the recent samples.</param>
+/// <param name="P99Ms">The 99th percentile of the recent samples.</param>
+/// <param name="MaxMs">The maximum of the recent samples.</param>
 public sealed record LatencyInfo(long Count, double P50Ms, double P99Ms, double MaxMs);
 
 /// <summary>Another node, as a node knows it.</summary>
 /// <param name="Id">Its id.</param>
-/// <param name="RoundTrip">How long it took to answer heartbeats; null when it was sent none.</param>
+/// <param name="RoundTrip">The heartbeat round-trip time; null if no heartbeats were sent to the node.</param>
 public sealed record PeerInfo(string Id, LatencyInfo? RoundTrip);
 
 /// <summary>How far back a history reaches.</summary>
@@ -99,7 +99,7 @@ public sealed record PeerInfo(string Id, LatencyInfo? RoundTrip);
 public sealed record HistoryInfo(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
 
 /// <summary>A certificate.</summary>
-/// <param name="Subject">Whose it is.</param>
-/// <param name="NotBefore">From when on it holds.</param>
-/// <param name="NotAfter">Until when.</param>
+/// <param name="Subject">The certificate's subject.</param>
+/// <param name="NotBefore">The start of its validity.</param>
+/// <param name="NotAfter">The end of its validity.</param>
 public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, DateTimeOffset NotAfter);

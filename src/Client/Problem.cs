@@ -2,24 +2,24 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a failed write did, as far as the node knows.</summary>
+/// <summary>Whether a failed write was applied, as far as the node knows.</summary>
 [JsonConverter(typeof(OutcomeConverter))]
 public enum Outcome
 {
-    /// <summary>The node did not say, or said something this client does not know.</summary>
+    /// <summary>The node reported no outcome, or one that this client does not recognize.</summary>
     Unspecified,
 
-    /// <summary>Certainly nothing changed.</summary>
+    /// <summary>The write was certainly not applied.</summary>
     NotApplied,
 
-    /// <summary>It was applied; what failed came after.</summary>
+    /// <summary>The write was applied, and the failure occurred afterwards.</summary>
     Applied,
 
-    /// <summary>Nobody knows: it may be applied now, later, or never.</summary>
+    /// <summary>The write may have been applied, may be applied later, or may never be.</summary>
     Unknown,
 }
 
-/// <summary>What a node said about a failed request (RFC 9457).</summary>
+/// <summary>A node's error response, in the format of RFC 9457.</summary>
 public sealed record Problem
 {
     /// <summary>The kind of problem in a few words.</summary>
@@ -28,19 +28,19 @@ public sealed record Problem
     /// <summary>The HTTP status.</summary>
     public int Status { get; init; }
 
-    /// <summary>What happened this time.</summary>
+    /// <summary>The explanation of this occurrence.</summary>
     public string? Detail { get; init; }
 
-    /// <summary>The kind of problem for programs, as <c>no-leader</c> or <c>commit-timeout</c>.</summary>
+    /// <summary>The machine-readable error code, such as <c>no-leader</c> or <c>commit-timeout</c>.</summary>
     public string? Code { get; init; }
 
-    /// <summary>What became of a write.</summary>
+    /// <summary>For a write: whether it was applied.</summary>
     public Outcome Outcome { get; init; }
 
     /// <summary>Whether sending the same request again is safe and may help.</summary>
     public bool Retryable { get; init; }
 
-    /// <summary>Who leads, as far as the node knows.</summary>
+    /// <summary>The leader, as far as the node knows.</summary>
     public LeaderInfo? Leader { get; init; }
 
     /// <summary>The node's revision.</summary>
@@ -58,13 +58,13 @@ public sealed record Problem
     /// <summary>With <c>out-of-step</c>: the hash of that upload; null if there is none.</summary>
     public string? Hash { get; init; }
 
-    /// <summary>Of a lock that is held: by whom.</summary>
+    /// <summary>For a held lock: its holder.</summary>
     public string? Holder { get; init; }
 
-    /// <summary>Of a lock that is held: the number of its holder's grant.</summary>
+    /// <summary>For a held lock: the holder's fence number.</summary>
     public long? Fence { get; init; }
 
-    /// <summary>Of a lock that is held: since when.</summary>
+    /// <summary>For a held lock: when it was acquired.</summary>
     public DateTimeOffset? Since { get; init; }
 
     /// <inheritdoc/>

@@ -9,18 +9,23 @@ public partial class RaftClusterClient
 {
     private const int BackupChunk = 128 << 10;
 
-    /// <summary>A node whose backup does not go on for so long is not there.</summary>
+    /// <summary>A download that makes no progress for this long is abandoned.</summary>
     private static readonly TimeSpan _backupSilence = TimeSpan.FromSeconds(60);
 
-    /// <summary>Has one node make a backup, and takes it as it comes; nothing is tried again.</summary>
-    /// <param name="endpoint">The node: best a follower.</param>
-    /// <param name="target">Where it goes; what is there counts only once this call has returned.</param>
-    /// <param name="options">Which backup.</param>
-    /// <param name="progress">Told how far it has come.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">The node refused: with the code <c>compacted</c>, for it no longer knows what happened since.</exception>
-    /// <exception cref="ClusterUnavailableException">The node could not be reached, or broke off.</exception>
-    /// <exception cref="InvalidDataException">What came is no backup, or not whole.</exception>
+    /// <summary>Streams a backup from one node, without retries.</summary>
+    /// <param name="endpoint">The node, preferably a follower.</param>
+    /// <param name="target">The stream to write to. Its content is valid only if this call succeeds.</param>
+    /// <param name="options">The backup options.</param>
+    /// <param name="progress">Receives progress reports.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// The node rejected the request. The code <c>compacted</c> means that it no longer has the history that the
+    /// increment needs.
+    /// </exception>
+    /// <exception cref="ClusterUnavailableException">
+    /// The node was unreachable, or the transfer was interrupted.
+    /// </exception>
+    /// <exception cref="InvalidDataException">The data is not a backup, or is incomplete.</exception>
     public async Task<BackupResult> BackUpAsync(
         Uri endpoint,
         Stream target,
@@ -80,13 +85,13 @@ public partial class RaftClusterClient
         try
         {
             var count = await body.ReadAsync(chunk, cancellation);
-            // While what came is being written, nobody waits for the node.
+            // Don't count the time spent writing to the target.
             silence.CancelAfter(Timeout.InfiniteTimeSpan);
             return count;
         }
         catch (IOException broken)
         {
-            // Not to be taken for a failure of the disk that it is written to.
+            // Wrap it, so that the caller can't mistake it for a failure of the target disk.
             throw new HttpRequestException(broken.Message, broken);
         }
     }
@@ -106,7 +111,7 @@ public partial class RaftClusterClient
             request.Headers.Put("Raft-Consistency", "local");
         }
 
-        // The node gives up before this side does, so that its reason arrives.
+        // The node times out before the client does, so that its reason arrives.
         var wait = options.Patience is { } stated ? Patiences.Of(stated) * 0.8 : _requests.Patience;
         // A node waits an hour at most.
         request.Headers.Put("Raft-Wait", WireNames.Of(wait.TotalHours < 1 ? wait : TimeSpan.FromHours(1)));

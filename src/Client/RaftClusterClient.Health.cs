@@ -5,14 +5,14 @@ namespace RaftCluster.Client;
 /// <content>The reads of the health check.</content>
 public partial class RaftClusterClient
 {
-    /// <summary>A row that need not be there: its absence is an answer like any other.</summary>
+    /// <summary>The key that health checks read. It need not exist: "not found" also counts as success.</summary>
     private const string HealthKey = "health";
 
-    /// <summary>Kept, because nodes write each refusal to their audit log.</summary>
+    /// <summary>Cached, because nodes write each rejection to their audit log.</summary>
     private volatile bool _isHealthKeyForbidden;
 
     /// <summary>Makes the read of a health check.</summary>
-    /// <returns>Who answered.</returns>
+    /// <returns>The node that responded.</returns>
     internal async Task<Source> ProbeAsync(ReadOptions options, CancellationToken cancellation)
     {
         if (!_isHealthKeyForbidden)
@@ -34,7 +34,7 @@ public partial class RaftClusterClient
     }
 
     /// <summary>Makes that read at one node, once.</summary>
-    /// <returns>Who answered; null when the node refused.</returns>
+    /// <returns>The node that responded; null if it rejected the read.</returns>
     internal async Task<Source?> ProbeAtAsync(Uri endpoint, ReadOptions options, CancellationToken cancellation)
     {
         var call = _isHealthKeyForbidden
@@ -47,8 +47,8 @@ public partial class RaftClusterClient
     }
 
     /// <summary>
-    /// A read that names no rows, so a limited token may make it. An empty transaction always needs a majority, and a
-    /// node tells its view of the cluster alone.
+    /// Builds a read that names no rows, so that a limited token may make it. A linearizable check uses an empty
+    /// transaction, which needs a majority. A local check reads the node's view of the cluster.
     /// </summary>
     private Call ReadOfNothing(ReadOptions options)
     {

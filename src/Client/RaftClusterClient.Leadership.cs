@@ -5,18 +5,18 @@ namespace RaftCluster.Client;
 /// <content>Who leads, by an operator's will.</content>
 public partial class RaftClusterClient
 {
-    /// <summary>Has the leader hand over.</summary>
-    /// <param name="to">The node that is to lead; null for the one that has the most of the log.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Who leads now.</returns>
+    /// <summary>Transfers leadership to another node.</summary>
+    /// <param name="to">The new leader; null selects the node with the most complete log.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The new leader.</returns>
     /// <exception cref="RaftClusterException"><c>leader-not-changed</c>: the message says why.</exception>
     public Task<LeaderInfo?> TransferLeadershipAsync(string? to = null, CancellationToken cancellation = default) =>
         ChangeAsync("/v1/cluster/leader", "to", to, cancellation);
 
-    /// <summary>Lets a node stand for election, since nobody leads.</summary>
+    /// <summary>Makes a node start an election when the cluster has no leader.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Who leads now: that node.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The new leader, which is that node.</returns>
     /// <exception cref="RaftClusterException"><c>leader-not-changed</c>: the message says why.</exception>
     public Task<LeaderInfo?> FailOverAsync(string node, CancellationToken cancellation = default)
     {
@@ -24,11 +24,11 @@ public partial class RaftClusterClient
         return ChangeAsync("/v1/cluster/failover", "to", node, cancellation);
     }
 
-    /// <summary>Has a node leave leading to the others, for maintenance, or ends that.</summary>
+    /// <summary>Drains a node, which keeps it from leading during maintenance, or ends the drain.</summary>
     /// <param name="node">The node.</param>
     /// <param name="drained">Whether it is to be drained.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Who leads now; null when nobody is known to.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The current leader; null if none is known.</returns>
     /// <exception cref="RaftClusterException"><c>leader-not-changed</c>: the message says why.</exception>
     public Task<LeaderInfo?> DrainAsync(string node, bool drained, CancellationToken cancellation = default)
     {

@@ -4,14 +4,14 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// A client of one cluster, made once and used by many callers at the same time. It keeps a session token, finds the leader,
-/// and tries again what is safe to: reads, writes that were certainly not applied, and, since each write carries an
-/// idempotency key, those of which nobody knows.
+/// A thread-safe client for one cluster. Create it once and share it. It tracks a session token, finds the leader, and
+/// retries what is safe to retry: reads, writes that were certainly not applied, and writes with an unknown outcome,
+/// which their idempotency keys protect.
 /// </summary>
 /// <remarks>
-/// Every call may throw <see cref="ClusterUnavailableException"/> (nobody served it in time),
-/// <see cref="RaftClusterException"/> (refused, with the problem's code) and, for a write,
-/// <see cref="OutcomeUnknownException"/>. A write that its caller cancels is unknown too once it was sent.
+/// Every call may throw <see cref="ClusterUnavailableException"/> (no node served it in time),
+/// <see cref="RaftClusterException"/> (rejected, with an error code) and, for a write,
+/// <see cref="OutcomeUnknownException"/>. The outcome of a write that is cancelled after it was sent is also unknown.
 /// </remarks>
 public partial class RaftClusterClient : IDisposable
 {
@@ -21,8 +21,8 @@ public partial class RaftClusterClient : IDisposable
     private readonly Requests _requests;
     private readonly RowCalls _kv;
 
-    /// <summary>A client of the cluster that these options name.</summary>
-    /// <param name="options">Where it is, and how patient to be.</param>
+    /// <summary>Creates a client with the given options.</summary>
+    /// <param name="options">The endpoints, credentials and timeouts.</param>
     public RaftClusterClient(RaftClusterOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -39,7 +39,7 @@ public partial class RaftClusterClient : IDisposable
             }
         }
 
-        // Before anything is sent: a token with a line end would cut requests short.
+        // Validate the token up front: a line break in it would truncate requests.
         options = options with { Token = HeaderText.OrNone(options.Token, "The token") };
         if (Patiences.Of(options.SilenceTimeout) <= TimeSpan.Zero)
         {
@@ -59,14 +59,14 @@ public partial class RaftClusterClient : IDisposable
         Elections = new ElectionClient(Locks, _kv, new ChangeWaiter(_dispatcher, _requests));
     }
 
-    /// <summary>A client of the cluster with these nodes, otherwise as by default.</summary>
+    /// <summary>Creates a client for the given nodes, with default options.</summary>
     /// <param name="endpoints">Base URLs of one or more nodes.</param>
     public RaftClusterClient(params ReadOnlySpan<Uri> endpoints)
         : this(new RaftClusterOptions { Endpoints = [.. endpoints] })
     {
     }
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected RaftClusterClient()
     {
         (_transport, _dispatcher, _requests, _kv) = (null!, null!, null!, null!);
@@ -75,9 +75,9 @@ public partial class RaftClusterClient : IDisposable
     }
 
     /// <summary>
-    /// The newest session token: hand it to another client, and its reads with <see cref="Consistency.Session"/> see what
-    /// this one has seen. After a restore the client begins a new session by itself, but a token that was set here
-    /// stays refused until a write succeeds or null is set.
+    /// The newest session token. Pass it to another client, and that client's reads with
+    /// <see cref="Consistency.Session"/> see everything this one has seen. After a restore the client starts a new
+    /// session automatically, but a token that was set here is rejected until a write succeeds or null is set.
     /// </summary>
     public virtual string? SessionToken
     {
@@ -85,99 +85,118 @@ public partial class RaftClusterClient : IDisposable
         set => _session.Token = HeaderText.OrNone(value, "The session token");
     }
 
-    /// <summary>The leader's address, as last heard.</summary>
+    /// <summary>The last known address of the leader.</summary>
     public virtual Uri? Leader => _dispatcher.Book.Leader;
 
-    /// <summary>Who the members are, and changes of that.</summary>
+    /// <summary>Lists and changes the cluster's members.</summary>
     public ClusterMembers Members => new(_dispatcher);
 
-    /// <summary>The tables: their definitions.</summary>
+    /// <summary>Manages table definitions.</summary>
     public virtual TableCatalog Tables { get; }
 
-    /// <summary>The tokens that clients show, where nodes ask for them.</summary>
+    /// <summary>Manages the tokens that clients authenticate with.</summary>
     public TokenCatalog Tokens { get; }
 
-    /// <summary>The clusters that share tables with this one.</summary>
+    /// <summary>Manages the sites: the clusters that share tables with this one.</summary>
     public SiteCatalog Sites { get; }
 
-    /// <summary>Conflicts between writers who did not know of each other.</summary>
+    /// <summary>Lists and resolves conflicts between concurrent writes.</summary>
     public ConflictClient Conflicts { get; }
 
-    /// <summary>Leases: times that run out unless they are kept alive, and take their rows with them.</summary>
+    /// <summary>Manages leases, which delete their rows when they expire.</summary>
     public virtual LeaseClient Leases { get; }
 
-    /// <summary>Locks: one holder at a time, fenced.</summary>
+    /// <summary>Acquires and inspects distributed locks.</summary>
     public virtual LockClient Locks { get; }
 
-    /// <summary>Elections: one leader at a time among those who campaign, seen by all.</summary>
+    /// <summary>Runs leader elections among application instances.</summary>
     public virtual ElectionClient Elections { get; }
 
-    /// <summary>The rows of a table, as the JSON they are.</summary>
+    /// <summary>Returns a client for the rows of a table, as raw JSON.</summary>
     /// <param name="name">The table's name.</param>
     public virtual TableClient Table(string name) => new(name, _dispatcher, _requests);
 
-    /// <summary>The rows of a table, read and written as <typeparamref name="T"/>, without reflection.</summary>
+    /// <summary>
+    /// Returns a client for the rows of a table, read and written as <typeparamref name="T"/>, without reflection.
+    /// </summary>
     /// <param name="name">The table's name.</param>
-    /// <param name="type">How they are read and written, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
+    /// <param name="type">
+    /// The JSON metadata for the type, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.
+    /// </param>
     public virtual TableClient<T> Table<T>(string name, JsonTypeInfo<T> type) => new(Table(name), type);
 
-    /// <summary>Begins a transaction over any rows of any tables: nothing is sent before it is committed.</summary>
+    /// <summary>Starts building a transaction over rows of any tables. Nothing is sent until it is committed.</summary>
     public virtual Transaction Transaction() => new(_dispatcher, _requests);
 
     /// <summary>Sends a transaction as the JSON that the node reads: <c>{"if":[…],"then":[…],"else":[…]}</c>.</summary>
     /// <param name="json">The transaction.</param>
-    /// <param name="options">How durable, behind which fences, under which key.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The durability, the fences and the idempotency key.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<TransactionResult> CommitAsync(
         ReadOnlyMemory<byte> json, WriteOptions? options = null, CancellationToken cancellation = default) =>
         Client.Transaction.SendAsync(_dispatcher, _requests, json, [], [], options, cancellation);
 
     /// <summary>Reads one row.</summary>
-    /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">
+    /// The row's key, at least one byte long. See <see cref="KeyText"/> for keys that are not UTF-8.
+    /// </param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<GetResult> GetAsync(
         string key, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _kv.GetAsync(key, options, cancellation);
 
     /// <summary>Writes one row.</summary>
-    /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
+    /// <param name="key">
+    /// The row's key, at least one byte long. See <see cref="KeyText"/> for keys that are not UTF-8.
+    /// </param>
     /// <param name="value">Its bytes; the node sets the limit, 1 MiB by default.</param>
-    /// <param name="options">On which condition, how durable, for how long, and as what.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The precondition, durability, expiry and content type.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<PutResult> PutAsync(
         string key, ReadOnlyMemory<byte> value, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _kv.PutAsync(key, value, options, cancellation);
 
     /// <summary>
-    /// Reads a row, changes it, and writes it unless somebody else did meanwhile; otherwise begins again. The row keeps
-    /// its lease and its content type, unless the options state others.
+    /// Reads a row, changes it and writes it back, retrying if another client changed it in the meantime. The row keeps
+    /// its lease and content type, unless the options specify others.
     /// </summary>
     /// <param name="key">Its key.</param>
-    /// <param name="change">Makes the new value of the old one, which is null without a row. It may run often.</param>
-    /// <param name="options">Behind which fences, and for how long; no precondition and no idempotency key.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="change">
+    /// Computes the new value from the current row, which is null if absent. It may be called several times.
+    /// </param>
+    /// <param name="options">The fences and the expiry. A precondition or an idempotency key is not allowed.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
     public virtual Task<Row> UpdateAsync(
         string key, Func<Row?, ReadOnlyMemory<byte>> change, WriteOptions? options = null,
         CancellationToken cancellationToken = default) =>
         RowUpdate.RunAsync(GetAsync, PutAsync, key, change, options, cancellationToken);
 
-    /// <summary>Adds to a row that holds a number as text; an absent row counts as 0. One step, whoever else adds.</summary>
-    /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
-    /// <param name="by">How much; negative to take away.</param>
-    /// <param name="options">How durable, and behind which fences; a condition needs a <see cref="Transaction()"/>.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">The row does not hold a number, or the sum has no place in it: nothing changed.</exception>
+    /// <summary>Atomically adds to a row that holds a number as text. An absent row counts as 0.</summary>
+    /// <param name="key">
+    /// The row's key, at least one byte long. See <see cref="KeyText"/> for keys that are not UTF-8.
+    /// </param>
+    /// <param name="by">The amount to add, which may be negative.</param>
+    /// <param name="options">The durability and the fences. For a condition, use a <see cref="Transaction()"/>.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// The row does not hold a number, or the sum does not fit. Nothing was changed.
+    /// </exception>
     public virtual Task<AddResult> AddAsync(
         string key, decimal by, WriteOptions? options = null, CancellationToken cancellation = default) =>
         Transaction().AddAsync(RowAddress.Kv(key).Add(by), options, cancellation);
 
-    /// <summary>Adds bytes to the end of a row's value, and makes a missing row. One step, whoever else appends.</summary>
-    /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
+    /// <summary>Atomically appends bytes to a row's value, creating the row if it is absent.</summary>
+    /// <param name="key">
+    /// The row's key, at least one byte long. See <see cref="KeyText"/> for keys that are not UTF-8.
+    /// </param>
     /// <param name="value">The bytes.</param>
-    /// <param name="options">How durable, behind which fences, and the content type of a new row; a condition needs a <see cref="Transaction()"/>.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">
+    /// The durability, the fences, and the content type of a new row. For a condition, use a
+    /// <see cref="Transaction()"/>.
+    /// </param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">The value would be longer than the cluster allows: nothing changed.</exception>
     public virtual async Task<PutResult> AppendAsync(
         string key, ReadOnlyMemory<byte> value, WriteOptions? options = null, CancellationToken cancellation = default)
@@ -194,49 +213,51 @@ public partial class RaftClusterClient : IDisposable
     }
 
     /// <summary>Removes one row.</summary>
-    /// <param name="key">At least one byte; what is no UTF-8 is written as <see cref="KeyText"/> does.</param>
-    /// <param name="options">On which condition, and how durable.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">
+    /// The row's key, at least one byte long. See <see cref="KeyText"/> for keys that are not UTF-8.
+    /// </param>
+    /// <param name="options">The precondition and the durability.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeleteAsync(
         string key, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _kv.DeleteAsync(key, options, cancellation);
 
-    /// <summary>Removes all rows whose key begins so, in one transaction.</summary>
-    /// <param name="prefix">The beginning; empty for every row.</param>
-    /// <param name="options">How durable; a precondition makes no sense here and is refused by the node.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Deletes all rows with a key prefix, in one transaction.</summary>
+    /// <param name="prefix">The key prefix; empty for all rows.</param>
+    /// <param name="options">The durability. The node rejects a precondition.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeletePrefixAsync(
         string prefix, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _kv.DeletePrefixAsync(prefix, options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
-    /// <param name="query">Which rows.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="query">The rows to select.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual IAsyncEnumerable<Row> ListAsync(
         RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _kv.ListAsync(query, options, cancellation);
 
-    /// <summary>One page of a listing.</summary>
-    /// <param name="query">Which rows: the same for all pages.</param>
-    /// <param name="after">The page before's <see cref="RangePage.Next"/>; null for the first.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Returns one page of a listing.</summary>
+    /// <param name="query">The rows to select. Must be the same for all pages.</param>
+    /// <param name="after">The previous page's <see cref="RangePage.Next"/>; null for the first page.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<RangePage> ListPageAsync(
         RangeQuery query, string? after = null, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _kv.ListPageAsync(query, after, options, cancellation);
 
-    /// <summary>How many rows a listing would show.</summary>
-    /// <param name="query">Which rows.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Counts the rows that match a query.</summary>
+    /// <param name="query">The rows to select.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<long> CountAsync(
         RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _kv.CountAsync(query, options, cancellation);
 
-    /// <summary>Follows what happens, transaction by transaction.</summary>
-    /// <param name="query">Which changes, and from where on.</param>
-    /// <returns>The feed, which begins when it is read.</returns>
+    /// <summary>Creates a feed of the cluster's changes, transaction by transaction.</summary>
+    /// <param name="query">The changes to deliver, and where to start.</param>
+    /// <returns>The feed, which connects when it is enumerated.</returns>
     /// <example>
     /// <code>
     /// var feed = client.Follow(new FeedQuery { Cursor = saved, Prefix = "config/", WithProgress = true });
@@ -254,28 +275,30 @@ public partial class RaftClusterClient : IDisposable
 
     internal RaftClusterOptions Options => _dispatcher.Options;
 
-    /// <summary>Null in a substitute too.</summary>
+    /// <summary>Null in a mock too.</summary>
     internal Microsoft.Extensions.Logging.ILoggerFactory? LoggerFactory => _dispatcher?.Options.LoggerFactory;
 
-    /// <summary>A node's view of the cluster: the first that answers, the known leader before others.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>
+    /// Returns the cluster's status from the first node that responds, trying the known leader first.
+    /// </summary>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<ClusterStatus> GetStatusAsync(CancellationToken cancellation = default)
     {
         var answer = await _dispatcher.SendAsync(ClusterCall.View, cancellation);
         return Learned(answer);
     }
 
-    /// <summary>One node's own view of the cluster, asked once.</summary>
+    /// <summary>Returns one node's view of the cluster, without retries.</summary>
     /// <param name="endpoint">The node.</param>
-    /// <param name="patience">How long to wait for it.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="patience">The timeout.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task<ClusterStatus> GetNodeStatusAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default) =>
         Learned(await AskAsync(ClusterCall.View, endpoint, patience, cancellation));
 
-    /// <summary>Whether one node is ready to serve, asked once.</summary>
+    /// <summary>Returns whether one node is ready to serve, without retries.</summary>
     /// <param name="endpoint">The node.</param>
-    /// <param name="patience">How long to wait for it.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="patience">The timeout.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task<NodeHealth> GetHealthAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(endpoint);

@@ -5,11 +5,15 @@ namespace RaftCluster.Client;
 
 /// <summary>A row: of the table <c>kv</c>, or of a table of JSON rows.</summary>
 /// <param name="Key">Its key.</param>
-/// <param name="Value">Its bytes, of a table's row its JSON object; empty when only keys were asked for.</param>
+/// <param name="Value">
+/// The value's bytes, or for a table's row its JSON object. Empty if only keys were requested.
+/// </param>
 /// <param name="ContentType">The media type it was stored with, if any.</param>
 /// <param name="Revision">The revision of its last change: its ETag.</param>
-/// <param name="Version">How often it was written since it was made: 1 for a new row.</param>
-/// <param name="Created">The revision in which it was made; null from <c>GetAsync</c>, whose answer does not carry it.</param>
+/// <param name="Version">The number of writes since the row was created; 1 for a new row.</param>
+/// <param name="Created">
+/// The revision in which it was made; null from <c>GetAsync</c>, whose response does not carry it.
+/// </param>
 public sealed record Row(
     string Key,
     ReadOnlyMemory<byte> Value,
@@ -18,12 +22,12 @@ public sealed record Row(
     long Version,
     long? Created)
 {
-    /// <summary>The lease it goes away with; null when there is none.</summary>
+    /// <summary>The lease that the row is attached to; null for none.</summary>
     public long? Lease { get; init; }
 
     /// <summary>
-    /// How long it had left when it was read; null when it stays, or when the leader did not tell the time of its
-    /// lease.
+    /// The time until the row expires, as of the read; null if it never expires, or if the leader did not report its
+    /// lease's time.
     /// </summary>
     public TimeSpan? TimeLeft { get; init; }
 
@@ -40,8 +44,10 @@ public sealed record Row(
     public string Text => System.Text.Encoding.UTF8.GetString(Value.Span);
 
     /// <summary>The value, read as JSON without reflection.</summary>
-    /// <param name="type">How it is read, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
-    /// <exception cref="JsonException">It is no such JSON.</exception>
+    /// <param name="type">
+    /// The JSON metadata for the type, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.
+    /// </param>
+    /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
     public T As<T>(JsonTypeInfo<T> type) =>
         JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException($"The row '{Key}' is JSON null.");
 
@@ -59,16 +65,18 @@ public sealed record Row(
 /// <param name="Key">Its key.</param>
 /// <param name="Value">Its value.</param>
 /// <param name="Revision">The revision of its last change: its ETag.</param>
-/// <param name="Version">How often it was written since it was made: 1 for a new row.</param>
-/// <param name="Created">The revision in which it was made; null from <c>GetAsync</c>, whose answer does not carry it.</param>
+/// <param name="Version">The number of writes since the row was created; 1 for a new row.</param>
+/// <param name="Created">
+/// The revision in which it was made; null from <c>GetAsync</c>, whose response does not carry it.
+/// </param>
 public sealed record Row<T>(string Key, T Value, long Revision, long Version, long? Created)
 {
-    /// <summary>The lease it goes away with; null when there is none.</summary>
+    /// <summary>The lease that the row is attached to; null for none.</summary>
     public long? Lease { get; init; }
 
     /// <summary>
-    /// How long it had left when it was read; null when it stays, or when the leader did not tell the time of its
-    /// lease.
+    /// The time until the row expires, as of the read; null if it never expires, or if the leader did not report its
+    /// lease's time.
     /// </summary>
     public TimeSpan? TimeLeft { get; init; }
 
@@ -82,17 +90,17 @@ public sealed record Row<T>(string Key, T Value, long Revision, long Version, lo
     public int Conflicts { get; init; }
 }
 
-/// <summary>Who answered, and from which position in history.</summary>
-/// <param name="Node">The id of the answering node.</param>
+/// <summary>Identifies the node that responded, and how current its data was.</summary>
+/// <param name="Node">The id of the responding node.</param>
 /// <param name="Leader">The leader it named: an id or an address.</param>
-/// <param name="Revision">The revision the answer stands on.</param>
+/// <param name="Revision">The revision that the response reflects.</param>
 /// <param name="Term">The node's term.</param>
-/// <param name="Staleness">At most how far behind the leader the answer is; null when the node did not say.</param>
+/// <param name="Staleness">An upper bound on how far the response is behind the leader; null if not reported.</param>
 public sealed record Source(string? Node, string? Leader, long? Revision, long? Term, TimeSpan? Staleness);
 
-/// <summary>The answer to a read of one row.</summary>
+/// <summary>The response to a read of one row.</summary>
 /// <param name="Row">The row, or null when there is none.</param>
-/// <param name="Source">Who answered.</param>
+/// <param name="Source">The node that responded.</param>
 public sealed record GetResult(Row? Row, Source Source)
 {
     /// <summary>
@@ -102,9 +110,9 @@ public sealed record GetResult(Row? Row, Source Source)
     public string? Context { get; init; }
 }
 
-/// <summary>The answer to a typed read of one row.</summary>
+/// <summary>The response to a typed read of one row.</summary>
 /// <param name="Row">The row, or null when there is none.</param>
-/// <param name="Source">Who answered.</param>
+/// <param name="Source">The node that responded.</param>
 public sealed record GetResult<T>(Row<T>? Row, Source Source)
 {
     /// <inheritdoc cref="GetResult.Context"/>

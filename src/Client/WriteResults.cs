@@ -1,34 +1,38 @@
 namespace RaftCluster.Client;
 
-/// <summary>What a put did. A precondition that does not hold is a result; see <see cref="OutcomeUnknownException"/> for the third answer.</summary>
+/// <summary>
+/// The result of a put. A failed precondition is a result, whereas an unknown outcome throws
+/// <see cref="OutcomeUnknownException"/>.
+/// </summary>
 public abstract record PutResult
 {
     private PutResult()
     {
     }
 
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
-    /// <summary>In a table without a leader: how many disks have the write, which for a sloppy one may be fewer than asked for. Otherwise null.</summary>
+    /// <summary>
+    /// For a table without a leader: how many replicas have the write on disk, which may be fewer than requested if the
+    /// write was sloppy. Otherwise null.
+    /// </summary>
     public CopyCount? Copies { get; init; }
 
     /// <inheritdoc cref="Row.Context"/>
     public string? Context { get; init; }
 
-    /// <summary>
-    /// In a table without a leader: how many versions of other writers stand beside the one that was written.
-    /// </summary>
+    /// <summary>For a table without a leader: the number of concurrent versions by other writers.</summary>
     public int Conflicts { get; init; }
 
     /// <summary>
-    /// For each <see cref="RowChange.Add"/>, the sum with it, as far as the node knew it. Otherwise null.
+    /// For each <see cref="RowChange.Add"/>, the resulting sum as far as the node knew it. Otherwise null.
     /// </summary>
     public IReadOnlyList<System.Text.Json.JsonElement>? Sums { get; init; }
 
     /// <summary>The row was written.</summary>
     /// <param name="Revision">The revision of the write.</param>
-    /// <param name="Version">How often the row was written since it was made.</param>
+    /// <param name="Version">The number of writes since the row was created.</param>
     /// <param name="Created">Whether the row is new.</param>
     public sealed record Written(long Revision, long Version, bool Created) : PutResult
     {
@@ -47,36 +51,44 @@ public abstract record PutResult
     public sealed record NotFound : PutResult;
 }
 
-/// <summary>What an insert did.</summary>
+/// <summary>The result of an insert.</summary>
 /// <param name="Key">The key that was made for the row.</param>
 /// <param name="Revision">The revision of the write.</param>
 /// <param name="Version">How often the row was written: 1.</param>
 public sealed record InsertResult(string Key, long Revision, long Version)
 {
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
-    /// <summary>In a table without a leader: how many disks have the write, which for a sloppy one may be fewer than asked for. Otherwise null.</summary>
+    /// <summary>
+    /// For a table without a leader: how many replicas have the write on disk, which may be fewer than requested if the
+    /// write was sloppy. Otherwise null.
+    /// </summary>
     public CopyCount? Copies { get; init; }
 }
 
-/// <summary>What a delete did.</summary>
+/// <summary>The result of a delete.</summary>
 public abstract record DeleteResult
 {
     private DeleteResult()
     {
     }
 
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
-    /// <summary>In a table without a leader: how many disks have the write, which for a sloppy one may be fewer than asked for. Otherwise null.</summary>
+    /// <summary>
+    /// For a table without a leader: how many replicas have the write on disk, which may be fewer than requested if the
+    /// write was sloppy. Otherwise null.
+    /// </summary>
     public CopyCount? Copies { get; init; }
 
     /// <summary>The row, or the rows of a prefix, were removed.</summary>
     /// <param name="Revision">The revision of the delete.</param>
-    /// <param name="Count">How many rows; 0 when a write that <see cref="WriteOptions.Resolve"/> does not show keeps
-    /// the row.</param>
+    /// <param name="Count">
+    /// The number of deleted rows; 0 if the row survives because of a write that <see cref="WriteOptions.Resolve"/>
+    /// does not cover.
+    /// </param>
     public sealed record Deleted(long Revision, long Count) : DeleteResult;
 
     /// <summary>The leader has it on disk and will replicate it (<see cref="Durability.Leader"/>): it may still be lost.</summary>

@@ -4,17 +4,22 @@ using System.Text;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Reads and shows the addresses of nodes.</summary>
+/// <summary>
+/// Parses, validates and formats the addresses of nodes: the base URL of the HTTP API, and the peer address.
+/// </summary>
 internal static class Addresses
 {
-    /// <summary>With its scheme and port it must fit into 255 bytes of a configuration.</summary>
+    /// <summary>
+    /// The maximum length of a DNS name. With its scheme and port, it must fit into 255 bytes of an encoded
+    /// configuration.
+    /// </summary>
     private const int LongestName = 230;
 
     private const string NoPeer = "is no HOST:PORT";
     private const string ForAll = "can't be advertised to other nodes: specify the address of one interface";
 
     /// <summary>Reads the base URL of a node: <c>http://HOST:PORT</c> or <c>https://HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <returns>The validation error, or null.</returns>
     public static string? ReadUrl(string text, out Uri url)
     {
         if (ReadBase(text, out url) is { } wrong)
@@ -27,8 +32,8 @@ internal static class Addresses
             : null;
     }
 
-    /// <summary>Reads a base URL of whom nobody else is told.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <summary>Parses a base URL that is not advertised to other nodes, so any host is allowed.</summary>
+    /// <returns>The validation error, or null.</returns>
     public static string? ReadBase(string text, out Uri url)
     {
         url = null!;
@@ -52,7 +57,7 @@ internal static class Addresses
     }
 
     /// <summary>Reads <c>HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <returns>The validation error, or null.</returns>
     public static string? ReadPeer(string text, out PeerAddress peer)
     {
         peer = null!;
@@ -79,18 +84,22 @@ internal static class Addresses
         return IsForAll(peer.Host) ? ForAll : null;
     }
 
-    /// <summary>Whether a member is known by no name.</summary>
+    /// <summary>Whether both addresses of a member are IP addresses, not DNS names.</summary>
     public static bool IsIp(Member member) => AddressOf(member.Url.Host) is not null && member.Peer.Ip is not null;
 
-    /// <summary>Where a node listens; it was seen to be an address (<see cref="CheckListen"/>).</summary>
-    /// <param name="told">The host that others are told.</param>
+    /// <summary>
+    /// The endpoint on which a node listens. The arguments must have passed <see cref="CheckListen"/>.
+    /// </summary>
+    /// <param name="told">The advertised host.</param>
     /// <param name="port">The port.</param>
-    /// <param name="listen">The address to listen on; null for the one that others are told.</param>
+    /// <param name="listen">The address to listen on; null for the advertised one.</param>
     public static IPEndPoint ListenPoint(string told, int port, IPAddress? listen) =>
         new(listen ?? AddressOf(told) ?? throw new ArgumentException("a name, and no address to listen on", nameof(told)), port);
 
-    /// <summary>Whether it is known where to listen: of a name that others are told, only <c>--listen</c> can say.</summary>
-    /// <returns>What is wrong, or null.</returns>
+    /// <summary>
+    /// Checks that the address to listen on is known. If an advertised host is a DNS name, <c>--listen</c> is required.
+    /// </summary>
+    /// <returns>The validation error, or null.</returns>
     public static string? CheckListen(Uri http, PeerAddress peer, IPAddress? listen) =>
         listen is null && Array.Find([http.Host, peer.Host], host => AddressOf(host) is null) is { } name
             ? $"{name} is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)"
@@ -99,11 +108,11 @@ internal static class Addresses
     /// <summary>A base URL without a slash at the end.</summary>
     public static string Show(Uri url) => url.GetLeftPart(UriPartial.Authority);
 
-    /// <summary>A member as the option <c>--members</c> has it.</summary>
+    /// <summary>Formats a member in the syntax of the option <c>--members</c>.</summary>
     public static string Show(Member member) =>
         string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Show(member.Url)}/{member.Peer}");
 
-    /// <summary>Whether a host is a DNS name: one whose last part is a number was meant to be an address.</summary>
+    /// <summary>Whether a host is a DNS name. A host whose last label is a number is a mistyped IP address.</summary>
     private static bool IsName(string host) => host.Length <= LongestName && Ascii.IsValid(host)
         && Uri.CheckHostName(host) == UriHostNameType.Dns
         && !host[(host.TrimEnd('.').LastIndexOf('.') + 1)..].All(char.IsAsciiDigit);

@@ -1,10 +1,10 @@
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// A lock for asynchronous code. Nobody disposes of it: a late caller while the node stops still finds it usable. (A
-/// <see cref="SemaphoreSlim"/> whose wait handle nobody asks for holds nothing that must be let go.)
+/// A lock for asynchronous code. It is never disposed, so a late caller can still use it while the node stops. (A
+/// <see cref="SemaphoreSlim"/> needs no disposal unless its wait handle is used.)
 /// </summary>
-#pragma warning disable CA1001 // See above: disposing it would only break a late comer.
+#pragma warning disable CA1001 // See above: disposing it would only break a late caller.
 internal sealed class AsyncLock
 #pragma warning restore CA1001
 {
@@ -18,7 +18,7 @@ internal sealed class AsyncLock
         return new Holder(_one);
     }
 
-    /// <summary>As <see cref="TakeAsync"/>, for a thread that may wait.</summary>
+    /// <summary>Like <see cref="TakeAsync"/>, but blocks the calling thread.</summary>
     public Holder Take()
     {
         _one.Wait();

@@ -12,13 +12,13 @@ internal enum OnFailure
     /// <summary>The work runs again after a pause.</summary>
     Restart,
 
-    /// <summary>Nothing more follows: the work's owner starts it again, or nothing depends on it.</summary>
+    /// <summary>Nothing else happens: the work's owner starts it again, or nothing depends on it.</summary>
     Log,
 }
 
 /// <summary>
-/// Starts all work that no request awaits, so that none fails unseen. Like <see cref="FailStop"/> it belongs to the
-/// process. <see cref="TaskFailures"/> gets the exceptions.
+/// Starts all work that no request awaits, so that no failure goes unnoticed. Like <see cref="FailStop"/>, it is
+/// process-wide. Exceptions are reported to <see cref="TaskFailures"/>.
 /// </summary>
 internal static class BackgroundTasks
 {
@@ -72,7 +72,7 @@ internal static class BackgroundTasks
     public static void Start(string name, Func<CancellationToken, Task> work, CancellationToken stop) =>
         _ = RunAsync(name, OnFailure.Restart, work, stop);
 
-    /// <summary>Runs a job whose failure the node outlives. The job begins on the caller's thread.</summary>
+    /// <summary>Runs a job whose failure does not stop the node. The job starts on the caller's thread.</summary>
     /// <param name="name">Names the job in the log.</param>
     /// <param name="job">The job. Its owner may cancel it, or dispose of what it uses, at any time.</param>
     /// <param name="failed">
@@ -97,10 +97,10 @@ internal static class BackgroundTasks
         }
     }
 
-    /// <summary>Does as <see cref="RunJobAsync"/> on a thread of the pool.</summary>
+    /// <summary>Like <see cref="RunJobAsync"/>, but on the thread pool.</summary>
     public static Task QueueJobAsync(string name, Func<Task> job) => Task.Run(() => RunJobAsync(name, job));
 
-    /// <summary>Does as <see cref="RunJobAsync"/> for a job that nobody awaits.</summary>
+    /// <summary>Like <see cref="RunJobAsync"/>, for a job that is not awaited.</summary>
     public static void StartJob(string name, Func<Task> job, Action? failed = null) =>
         _ = RunJobAsync(name, job, failed);
 
@@ -117,7 +117,7 @@ internal static class BackgroundTasks
         }
         catch (Exception ended) when (IsShutdown(ended))
         {
-            // Its owner has closed.
+            // The owner has shut down.
         }
         catch (Exception failure)
         {
@@ -125,7 +125,7 @@ internal static class BackgroundTasks
         }
     }
 
-    /// <summary>Does as <see cref="WatchAsync"/> for work that nobody awaits.</summary>
+    /// <summary>Like <see cref="WatchAsync"/>, for work that is not awaited.</summary>
     public static void Forget(string name, OnFailure onFailure, Task task)
     {
         if (!task.IsCompletedSuccessfully || TaskFailures.Current.Starting is not null)
@@ -138,7 +138,7 @@ internal static class BackgroundTasks
     public static void Report(string name, OnFailure onFailure, Exception failure) =>
         TaskFailures.Current.Report(name, onFailure, failure);
 
-    /// <summary>Work that runs already can't be kept from starting, so a test's exception comes at its end.</summary>
+    /// <summary>Injects a test's exception at the end of the work, because the work has already started.</summary>
     private static async Task InjectAsync(Action<string> starting, string name, Task task)
     {
         try

@@ -3,27 +3,33 @@ using System.Runtime.InteropServices;
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// The time that history is given. It is this machine's wall clock, as long as that goes as the steady clock does and stands where most
-/// other nodes' do. A jump is not followed before it has lasted: the log's time never goes back, so a leader that was ahead for seconds
-/// would end history, finished requests and every later start. That the others jumped too says little: they may be on the same machine.
-/// <para>
-/// All clocks are kept as what they are ahead of this machine's steady one. Everything but the time of day is the wall clock's own.
-/// </para>
+/// The clock for the timestamps in the history ("cluster time"). It follows this machine's wall clock as long as that
+/// advances like the monotonic clock and agrees with most other nodes. A jump is followed only after it has lasted,
+/// because the log's time never goes back: a leader that was ahead for a few seconds would expire the history and the
+/// finished requests, and affect every later start. That other nodes jumped too proves little, because they may run on
+/// the same machine.
+/// <para> Each clock is stored as its offset from this machine's monotonic clock. Timers, timestamps and the time zone
+/// come unchanged from the local provider. </para>
 /// </summary>
 /// <param name="own">This machine's clocks.</param>
 /// <param name="limit">How far the clocks of two nodes may differ.</param>
 public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvider
 {
-    /// <summary>How long another node's clock counts after it was heard.</summary>
+    /// <summary>How long a sample of another node's clock stays valid.</summary>
     internal static readonly TimeSpan Remembered = TimeSpan.FromMinutes(5);
 
-    /// <summary>How long clocks that jumped must stand by it: those of machines that were paused do.</summary>
+    /// <summary>
+    /// How long a jump must last before it is followed. The jump of a machine that was paused does last.
+    /// </summary>
     internal static readonly TimeSpan Settled = TimeSpan.FromMinutes(10);
 
-    /// <summary>A small difference is made up for in so many times its length.</summary>
+    /// <summary>A small difference is corrected gradually, over this many times its length.</summary>
     private const int Slowness = 10;
 
-    /// <summary>A wall clock this near to the median counts itself, since hearing the others is less exact.</summary>
+    /// <summary>
+    /// A wall clock this close to the median is used instead of the median, because samples of other clocks are less
+    /// exact.
+    /// </summary>
     private const long Close = 250 * TimeSpan.TicksPerMillisecond;
 
     private readonly Lock _gate = new();
@@ -34,16 +40,19 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     private (long Ahead, long Since)? _jump;
     private long _slept;
 
-    // The lowest that the time was since Advanced was last raised.
+    // The lowest offset since Advanced was last raised.
     private long _lowest = long.MaxValue;
 
-    // Whether two wall clocks ever agreed with the time that counts. Before that it may have been wrong from the start.
+    // Whether two wall clocks have ever agreed with cluster time. Until then, it may have been wrong from the start.
     private bool _isConfirmed;
 
-    // The confirmed time that another node told last. A follower hears only the leader, which hears all.
+    // The confirmed time that another node reported last. A follower hears only from the leader, which hears from all
+    // nodes.
     private Heard? _told;
 
-    /// <summary>The time was set forward by more than a second, so what was counted to a time of day is late.</summary>
+    /// <summary>
+    /// Raised when the time has moved forward by more than a second, so that timers set for a time of day are late.
+    /// </summary>
     public event EventHandler? Advanced;
 
     /// <inheritdoc/>
@@ -55,16 +64,20 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
     /// <summary>This machine's wall clock, right or wrong.</summary>
     public DateTimeOffset Wall => own.GetUtcNow();
 
-    /// <summary>The time to which history has come: whoever leads has gone on while this machine slept.</summary>
+    /// <summary>
+    /// The latest time in the history. The leader keeps advancing it while this machine is suspended.
+    /// </summary>
     internal Func<DateTimeOffset> History { private get; init; } = static () => DateTimeOffset.MinValue;
 
-    /// <summary>For how long this machine was suspended so far, in which the steady clock stands still.</summary>
+    /// <summary>
+    /// The total time for which this machine was suspended. The monotonic clock stands still during suspension.
+    /// </summary>
     internal Func<TimeSpan> Slept { private get; init; } = static () => TimeSpan.Zero;
 
-    /// <summary>How far the wall clock is ahead of the time that counts.</summary>
+    /// <summary>How far the wall clock is ahead of cluster time.</summary>
     public TimeSpan Error => Wall - GetUtcNow();
 
-    /// <summary>The time that counts, if two wall clocks have agreed with it.</summary>
+    /// <summary>Cluster time, if two wall clocks have agreed with it; otherwise null.</summary>
     internal DateTimeOffset? Confirmed => Volatile.Read(ref _isConfirmed) ? GetUtcNow() : null;
 
     /// <inheritdoc/>
@@ -97,12 +110,12 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
         return new DateTimeOffset(now + ahead, TimeSpan.Zero);
     }
 
-    /// <summary>Takes note of another node's clock.</summary>
+    /// <summary>Records a sample of another node's clock.</summary>
     /// <param name="node">Its name.</param>
-    /// <param name="clock">What its wall clock said, some time between the question and now.</param>
-    /// <param name="askedAt">When it was asked: a <see cref="GetTimestamp"/>.</param>
-    /// <param name="confirmed">Its <see cref="Confirmed"/> time; null when it told none.</param>
-    /// <returns>How far its clock is ahead of the time that counts here.</returns>
+    /// <param name="clock">Its wall clock at some moment between the request and now.</param>
+    /// <param name="askedAt">When the request was sent, as a <see cref="GetTimestamp"/>.</param>
+    /// <param name="confirmed">Its <see cref="Confirmed"/> time; null when it reported none.</param>
+    /// <returns>How far its clock is ahead of this node's cluster time.</returns>
     internal TimeSpan Observe(string node, DateTimeOffset clock, long askedAt, DateTimeOffset? confirmed = null)
     {
         var wall = AheadOf(own, out var now);
@@ -115,7 +128,7 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
             return TimeSpan.FromTicks(heard.Ahead - _ahead);
         }
 
-        // As near to this node's time as the answer's way allows.
+        // Within the uncertainty of the round trip, choose the offset closest to this node's.
         Heard Hear(DateTimeOffset said) => new(Math.Clamp(_ahead, said.UtcTicks - now, said.UtcTicks - asked), now);
     }
 
@@ -169,7 +182,10 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
         return now - jump.Since < Settled.Ticks ? _ahead : aim;
     }
 
-    /// <summary>Whether it is this machine's steady clock that stood still: by what the system says, or by the others' history.</summary>
+    /// <summary>
+    /// Whether the apparent jump is a standstill of this machine's monotonic clock, as shown by the operating system or
+    /// by the history.
+    /// </summary>
     private bool HasSlept(long aim, long now)
     {
         var history = History().UtcTicks - now;
@@ -190,7 +206,7 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
     private long StepBy(long now) => Math.Max(0, now - _readAt) / Slowness;
 
-    /// <summary>The median of the nodes' wall clocks. Null when nobody was heard lately.</summary>
+    /// <summary>The median offset of the nodes' wall clocks; null when there is no recent sample.</summary>
     private long? Middle(long wall, long now)
     {
         Span<long> said = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
@@ -227,7 +243,7 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
             return _ahead;
         }
 
-        // Nothing speaks for either clock. History never goes back, so a time that is too early does less harm.
+        // There is no evidence for either clock. History never goes back, so a time that is too early does less harm.
         return History().UtcTicks - now - earlier > _limit ? later : earlier;
     }
 

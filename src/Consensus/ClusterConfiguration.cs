@@ -2,23 +2,23 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>What a member counts for.</summary>
+/// <summary>Whether a member votes.</summary>
 public enum MemberRole : byte
 {
     /// <summary>It has a vote: in elections, and in what is committed.</summary>
     Voter = 1,
 
-    /// <summary>It has a copy and no vote.</summary>
+    /// <summary>It replicates the log and has no vote.</summary>
     Learner = 2,
 }
 
 /// <summary>How a learner becomes a voter.</summary>
 public enum Promotion : byte
 {
-    /// <summary>By itself, when it has been close behind the leader for a while.</summary>
+    /// <summary>Automatically, when it has been close behind the leader for a while.</summary>
     Auto = 1,
 
-    /// <summary>When somebody asks for it.</summary>
+    /// <summary>On request.</summary>
     Manual = 2,
 
     /// <summary>Not at all: it is a read replica.</summary>
@@ -27,8 +27,8 @@ public enum Promotion : byte
 
 /// <summary>A member as the cluster's configuration has it.</summary>
 /// <param name="Member">Its name and addresses.</param>
-/// <param name="Role">What it counts for.</param>
-/// <param name="Promotion">How it becomes a voter; kept for voters too, for the day they are made learners again.</param>
+/// <param name="Role">Whether it is a voter or a learner.</param>
+/// <param name="Promotion">How it becomes a voter. Voters have this too, in case they are demoted to learners.</param>
 public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion Promotion)
 {
     /// <summary>Its name.</summary>
@@ -38,26 +38,30 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     public bool IsVoter => Role == MemberRole.Voter;
 }
 
-/// <summary>Who belongs to the cluster, and as what. Immutable; the members are ordered by id, and their ids and addresses differ.</summary>
+/// <summary>
+/// The members of the cluster with their roles, and the state version. Immutable; the members are ordered by id, and
+/// their ids and addresses are unique.
+/// </summary>
 public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 {
     /// <summary>
-    /// The state version of a new cluster in which a member has not stated its own yet. It allows no more than 0 does.
+    /// The state version of a new cluster in which some member has not reported its own yet. It allows no more than 0
+    /// does.
     /// </summary>
     public const int Undecided = 1;
 
-    /// <summary>The newest state version of the releases that did not note theirs in a new data folder.</summary>
+    /// <summary>The newest state version of the releases that did not record theirs in a new data folder.</summary>
     public const int LastWithoutFolderVersion = 5;
 
     /// <summary>The oldest state version whose nodes can read an <see cref="Origin"/>.</summary>
     public const int FirstWithOrigin = 6;
 
-    /// <summary>The most members that a cluster may have.</summary>
+    /// <summary>The maximum number of members.</summary>
     public const int MaximumMembers = 64;
 
     /// <summary>A configuration of these members.</summary>
     /// <param name="members">The members.</param>
-    /// <param name="stateVersion">Up to which version entries may be proposed; 0 while that was never said.</param>
+    /// <param name="stateVersion">The newest entry format that may be proposed; 0 if it was never set.</param>
     public ClusterConfiguration(IEnumerable<ConfiguredMember> members, int stateVersion = 0) =>
         (Members, StateVersion) = ([.. members.OrderBy(member => member.Id, StringComparer.Ordinal)], stateVersion);
 
@@ -65,8 +69,8 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public ImmutableArray<ConfiguredMember> Members { get; }
 
     /// <summary>
-    /// Up to which version entries may be proposed: all who were members when it was raised can apply them. It is never
-    /// lowered. 0 while the cluster is as it began: then it is what every node can apply.
+    /// The newest entry format that may be proposed. All nodes that were members when it was raised can apply it. It is
+    /// never lowered. 0 means that it was never raised, and stands for the version that every node can apply.
     /// </summary>
     public int StateVersion { get; }
 
@@ -79,10 +83,10 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// <summary>Whether the <see cref="Origin"/> is in the log before every write. Its lowest bit says so.</summary>
     public bool OriginPrecedesWrites => (Origin & 1) == 1;
 
-    /// <summary>Those with a vote.</summary>
+    /// <summary>The members that vote.</summary>
     public IEnumerable<ConfiguredMember> Voters => Members.Where(member => member.IsVoter);
 
-    /// <summary>Whether a member is known by a DNS name, which versions of before can't read.</summary>
+    /// <summary>Whether some member has a DNS name, which older versions can't read.</summary>
     public bool HasNames => Members.Any(member => !Addresses.IsIp(member.Member));
 
     /// <summary>How many voters make a majority.</summary>
@@ -106,7 +110,7 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
         return null;
     }
 
-    /// <summary>This configuration with one more member, or another one in the place of the one with its name.</summary>
+    /// <summary>This configuration with a member added, or replacing the one with the same name.</summary>
     public ClusterConfiguration With(ConfiguredMember member) =>
         new(Members.Where(other => other.Id != member.Id).Append(member), StateVersion) { Origin = Origin };
 

@@ -19,7 +19,9 @@ internal sealed class CommitProgress
     /// <summary>The last index applied.</summary>
     public ProgressGate Applied { get; }
 
-    /// <summary>Says whom to wake when more is committed. Called once, before anything is committed.</summary>
+    /// <summary>
+    /// Registers the callback that runs when the commit index rises. Called once, before anything is committed.
+    /// </summary>
     public void OnCommit(Action wake) => _onCommit = wake;
 
     /// <summary>Raises the commit index.</summary>
@@ -42,7 +44,10 @@ internal sealed class CommitProgress
         }
     }
 
-    /// <summary>A snapshot brought everything up to <paramref name="index"/>: committed and applied at once. Called while nothing is being applied.</summary>
+    /// <summary>
+    /// Marks everything up to <paramref name="index"/> as committed and applied, after a snapshot. Called while nothing
+    /// is being applied.
+    /// </summary>
     public void Install(long index)
     {
         Commit(index);

@@ -3,39 +3,39 @@ using RaftCluster.Node.Consensus.Telemetry;
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// What agreement counts as it goes, and whom it tells how long things took. Counting costs an addition; nobody is told
-/// more often than once an entry.
+/// The counters and latency callbacks of consensus, from which the node makes its metrics. Counting costs one addition,
+/// and no callback runs more than once per entry.
 /// </summary>
 public sealed class ConsensusMeasures
 {
-    /// <summary>Told, on a leader, how long an entry took from its place in the log to its commit.</summary>
+    /// <summary>Called on a leader with the time from an entry's append to its commit.</summary>
     public Action<TimeSpan>? CommitTook { get; init; }
 
-    /// <summary>Told how long an entry took to be applied.</summary>
+    /// <summary>Called with the time that an entry took to apply.</summary>
     public Action<TimeSpan>? ApplyTook { get; init; }
 
-    /// <summary>Makes whom to tell how long a member, named by its id, took to answer a heartbeat.</summary>
+    /// <summary>Given a member's id, creates the callback for the round-trip times of its heartbeats.</summary>
     public Func<string, Action<TimeSpan>>? RoundTripsOf { get; init; }
 
-    /// <summary>Told how long a snapshot took from its beginning to its installation by the receiver.</summary>
+    /// <summary>Called with the time from the start of a snapshot to its installation by the receiver.</summary>
     public Action<TimeSpan>? SnapshotTook { get; init; }
 
     /// <summary>Proposals by how they ended, in the order of <see cref="ProposalEnd"/>.</summary>
     public IReadOnlyList<Tally> Proposals { get; } = [.. Enum.GetValues<ProposalEnd>().Select(_ => new Tally())];
 
-    /// <summary>How often another member than before came to lead, as this node saw it.</summary>
+    /// <summary>How often the leader changed, as this node saw it.</summary>
     public Tally LeaderChanges { get; } = new();
 
     /// <summary>How often this node stood for election.</summary>
     public Tally Elections { get; } = new();
 
-    /// <summary>How often its rows were brought to disk and its log cut behind them.</summary>
+    /// <summary>How often this node flushed its rows and compacted its log.</summary>
     public Tally SnapshotsTaken { get; } = new();
 
     /// <summary>Snapshots that another node has installed from here.</summary>
     public Tally SnapshotsSent { get; } = new();
 
-    /// <summary>Snapshots for another node that broke off; each goes on where it ended.</summary>
+    /// <summary>Snapshot transfers to another node that were interrupted. Each resumes where it stopped.</summary>
     public Tally SnapshotsBroken { get; } = new();
 
     /// <summary>Bytes of snapshots that were sent.</summary>
@@ -44,7 +44,7 @@ public sealed class ConsensusMeasures
     /// <summary>Snapshots that were installed here.</summary>
     public Tally SnapshotsInstalled { get; } = new();
 
-    /// <summary>Snapshots that came whole and were not fit to be installed.</summary>
+    /// <summary>Snapshots that were received completely and failed verification.</summary>
     public Tally SnapshotsUnfit { get; } = new();
 
     /// <summary>How often the state hash was compared with the leader's at the same entry, and was the same.</summary>
@@ -65,35 +65,37 @@ public sealed class ConsensusMeasures
     };
 }
 
-/// <summary>How a proposal ended, as <see cref="Proposal"/> says it.</summary>
+/// <summary>The outcome of a proposal. The values mirror the cases of <see cref="Proposal"/>.</summary>
 public enum ProposalEnd
 {
     /// <summary>Committed and applied.</summary>
     Done,
 
-    /// <summary>On the leader's disk, and answered before it was committed.</summary>
+    /// <summary>On the leader's disk, and acknowledged before it was committed.</summary>
     Accepted,
 
-    /// <summary>Refused: this node does not lead.</summary>
+    /// <summary>Rejected: this node does not lead.</summary>
     NotLeader,
 
-    /// <summary>Refused: too much waited.</summary>
+    /// <summary>Rejected: too many proposals were waiting.</summary>
     Overloaded,
 
-    /// <summary>Refused: not all members can apply it yet.</summary>
+    /// <summary>Rejected: not all members can apply it yet.</summary>
     TooNew,
 
-    /// <summary>Nobody can say.</summary>
+    /// <summary>The outcome is unknown.</summary>
     Unknown,
 
-    /// <summary>Refused: a disk had no room for it.</summary>
+    /// <summary>Rejected: a disk had too little free space.</summary>
     NoRoom,
 }
 
-/// <summary>What agreement has to say of itself at one moment, beside its <see cref="ConsensusStatus"/>, to who measures.</summary>
+/// <summary>
+/// The gauges of consensus at one moment, for metrics. They complement <see cref="ConsensusStatus"/>.
+/// </summary>
 public sealed record ConsensusFigures
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>All gauges empty.</summary>
     public static ConsensusFigures None { get; } = new();
 
     /// <summary>The last index that is on this node's disk.</summary>
@@ -111,24 +113,25 @@ public sealed record ConsensusFigures
     /// <summary>On a leader, how far the others are behind; otherwise empty.</summary>
     public IReadOnlyList<FollowerLag> Lags { get; init; } = [];
 
-    /// <summary>On a leader, how many voters it is in contact with, itself among them; otherwise null.</summary>
+    /// <summary>On a leader, the number of voters in contact with it, including itself; otherwise null.</summary>
     public int? VotersInContact { get; init; }
 
     /// <summary>
-    /// The index of the newest entry that all nodes tell their state hash of: a multiple of <see cref="StateCheckEvery"/>; 0 for none yet.
+    /// The index of the newest entry for which all nodes report their state hash: a multiple of
+    /// <see cref="StateCheckEvery"/>; 0 for none yet.
     /// </summary>
     public long StateCheckIndex { get; init; }
 
     /// <summary>The upper 48 bits of the state hash after that entry.</summary>
     public long StateCheckHash { get; init; }
 
-    /// <summary>After each so many entries there is one whose state hash is told.</summary>
+    /// <summary>The number of entries between two reports of the state hash.</summary>
     public const int StateCheckEvery = 1024;
 }
 
 /// <summary>How far a member's disk is behind its leader's log.</summary>
 /// <param name="Member">The member's id.</param>
 /// <param name="Entries">How many entries it lacks.</param>
-/// <param name="Bytes">What their records take.</param>
-/// <param name="Age">How long ago the first of them was made; nothing when it lacks none.</param>
+/// <param name="Bytes">The size of their records.</param>
+/// <param name="Age">The age of the oldest missing entry; zero when none is missing.</param>
 public sealed record FollowerLag(string Member, long Entries, long Bytes, TimeSpan Age);

@@ -4,28 +4,34 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>What agreement needs to know. Times are bounds of this node; every node should have the same.</summary>
+/// <summary>
+/// The settings of consensus. The timeouts apply to this node only, but should be the same on every node.
+/// </summary>
 public sealed record ConsensusOptions
 {
     /// <summary>This node.</summary>
     public required Member Self { get; init; }
 
-    /// <summary>The members in which the cluster began. Who they are since is in the log, and in the data folder.</summary>
+    /// <summary>
+    /// The initial members of the cluster. The current members are in the log and in the data folder.
+    /// </summary>
     public required ImmutableArray<Member> Members { get; init; }
 
-    /// <summary>The cluster's id: a node of another cluster is refused by name.</summary>
+    /// <summary>The cluster's id: a node of another cluster is rejected by name.</summary>
     public required ulong ClusterId { get; init; }
 
-    /// <summary>Where this node reaches another one: at its address, unless something stands in between.</summary>
+    /// <summary>
+    /// The address at which this node reaches a member: its peer address, unless there is a proxy in between.
+    /// </summary>
     internal Func<Member, PeerAddress> Route { get; init; } = static member => member.Peer;
 
-    /// <summary>Where a node may be when it is not where the members know it; null for nowhere.</summary>
+    /// <summary>An alternative address for a node that is not at its configured one; null for none.</summary>
     internal Func<string, PeerAddress?> Elsewhere { get; init; } = static _ => null;
 
-    /// <summary>Finds the addresses to which a node's name leads.</summary>
+    /// <summary>Resolves a DNS name.</summary>
     internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
-    /// <summary>What keeps connections between nodes from others; null for clear text.</summary>
+    /// <summary>Secures the connections between nodes; null for clear text.</summary>
     internal IPeerProtection? Protection { get; init; }
 
     /// <summary>
@@ -40,12 +46,12 @@ public sealed record ConsensusOptions
     /// <summary>How many entries a member may lack and still count as caught up: for a vote, and for a quorum.</summary>
     public long CaughtUpWithin { get; init; } = 1000;
 
-    /// <summary>How long a learner must have been caught up before it is given a vote by itself.</summary>
+    /// <summary>How long a learner must have been caught up before it is promoted automatically.</summary>
     public TimeSpan PromotionAfter { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The newest entries that this node can apply, as it tells the others: an <see cref="EntryCodec.Format"/>. None newer is
-    /// proposed until all members can apply it.
+    /// The newest <see cref="EntryCodec.Format"/> that this node can apply, as it reports to the others. A format is
+    /// not proposed until all members can apply it.
     /// </summary>
     public int StateVersion { get; init; } = EntryCodec.Format;
 
@@ -53,15 +59,15 @@ public sealed record ConsensusOptions
     public bool BeginsWithNewest { get; init; }
 
     /// <summary>
-    /// The newest state version of the release that began the cluster. A cluster that still waits for a member's first
-    /// start goes no further by itself, so that it can be rolled back to that release.
+    /// The newest state version of the release that created the cluster. A cluster that still waits for a member's
+    /// first start does not exceed it automatically, so that it can be rolled back to that release.
     /// </summary>
     public int BegunWith { get; init; } = EntryCodec.Format;
 
-    /// <summary>What every node can apply, without having said so.</summary>
+    /// <summary>The state version that every node can apply, even if it has reported none.</summary>
     public const int FirstVersion = 2;
 
-    /// <summary>What counts as <see cref="FirstVersion"/>.</summary>
+    /// <summary>The value that is used for <see cref="FirstVersion"/>.</summary>
     internal int FirstStateVersion { get; init; } = FirstVersion;
 
     /// <summary>The protocols that this node speaks with the others; two nodes use the newest that both speak.</summary>
@@ -70,56 +76,73 @@ public sealed record ConsensusOptions
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }
 
-    /// <summary>Whether a new cluster begins only when all its voters are there, and not a majority alone.</summary>
+    /// <summary>Whether a new cluster needs all its voters to bootstrap, not only a majority.</summary>
     public bool NeedsAllToBegin { get; init; }
 
     /// <summary>How far the clocks of two nodes may differ.</summary>
     public TimeSpan MaximumClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The most bytes of proposals that may wait for the log; more are refused as overloaded.</summary>
+    /// <summary>The maximum bytes of proposals that may wait for the log; more are rejected as overloaded.</summary>
     public int MaximumPendingBytes { get; init; } = 64 << 20;
 
-    /// <summary>The most bytes of transactions in one log entry (a single larger transaction gets an entry of its own).</summary>
+    /// <summary>
+    /// The maximum bytes of transactions in one log entry (a single larger transaction gets an entry of its own).
+    /// </summary>
     public int MaximumBatchBytes { get; init; } = 1 << 20;
 
-    /// <summary>The most entries on their way at once; what comes meanwhile shares the next one.</summary>
+    /// <summary>
+    /// The maximum number of entries in flight. Proposals that arrive meanwhile are batched into the next entry.
+    /// </summary>
     public int MaximumBatchesUnderWay { get; init; } = 1;
 
-    /// <summary>The most bytes of entries in one request to a follower; each request has its own time limit.</summary>
+    /// <summary>
+    /// The maximum bytes of entries in one request to a follower; each request has its own time limit.
+    /// </summary>
     public int MaximumChunkBytes { get; init; } = 1 << 20;
 
-    /// <summary>By how many bytes the log may grow before a snapshot is taken and the log is cut behind it.</summary>
+    /// <summary>How many bytes the log may grow before a snapshot is taken and the log is compacted.</summary>
     public long SnapshotBytes { get; init; } = 128 << 20;
 
-    /// <summary>How large the log's files are: small enough that cutting whole ones follows <see cref="SnapshotBytes"/>.</summary>
+    /// <summary>
+    /// The size of the log's segment files: small enough that deleting whole files can follow
+    /// <see cref="SnapshotBytes"/>.
+    /// </summary>
     public int SegmentBytes => (int)Math.Clamp(SnapshotBytes / 4, 1 << 20, 64 << 20);
 
     /// <summary>How long after a snapshot the next one is taken, when anything was applied since.</summary>
     public TimeSpan SnapshotInterval { get; init; } = TimeSpan.FromHours(1);
 
-    /// <summary>How much of the log stays behind a snapshot, in bytes: a follower that lacks no more catches up from the log.</summary>
+    /// <summary>
+    /// The bytes of log that are retained before a snapshot. A follower that lacks no more than that catches up from
+    /// the log.
+    /// </summary>
     public long KeptLogBytes { get; init; } = 64 << 20;
 
-    /// <summary>The room on this node's disk, which leaders are told; null when that is not watched.</summary>
+    /// <summary>
+    /// The free space on this node's disk, which is reported to leaders; null when it is not monitored.
+    /// </summary>
     public Func<Room>? Room { get; init; }
 
-    /// <summary>Looks at the disk at once, before a costly entry; null when <see cref="Room"/> is always new.</summary>
+    /// <summary>
+    /// Measures the free space immediately, before a large entry; null when <see cref="Room"/> is always current.
+    /// </summary>
     public Func<Room>? RoomNow { get; init; }
 
-    /// <summary>Whether this node's disk is low: its log is cut sooner then.</summary>
+    /// <summary>Whether this node's disk is low, in which case the log is compacted sooner.</summary>
     public bool IsLow => Room is { } room && room().IsLow;
 
-    /// <summary>The most bytes of snapshots that this node sends in a second, to all others together.</summary>
+    /// <summary>The maximum rate at which this node sends snapshots, to all other nodes together.</summary>
     public int SnapshotBytesPerSecond { get; init; } = 32 << 20;
 
     /// <summary>
-    /// So many bytes of snapshots are sent as fast as they go, before that rate holds, and again after a rest: a small store is not worth the wait.
+    /// The burst size: this many bytes of snapshots are sent unthrottled, at first and after an idle period, so that a
+    /// small store is not delayed.
     /// </summary>
     public int SnapshotBytesAtOnce { get; init; } = 64 << 20;
 
-    /// <summary>What this node counts of agreement as it goes.</summary>
+    /// <summary>This node's consensus metrics.</summary>
     public ConsensusMeasures Measures { get; init; } = new();
 
-    /// <summary>Up to which version entries may be proposed under a configuration.</summary>
+    /// <summary>The newest entry format that may be proposed under a configuration.</summary>
     internal int StateVersionOf(ClusterConfiguration configuration) => Math.Max(configuration.StateVersion, FirstStateVersion);
 }

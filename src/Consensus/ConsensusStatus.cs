@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>What a node is in the current term.</summary>
+/// <summary>A node's role in the current term.</summary>
 public enum Role : byte
 {
     /// <summary>Follows a leader, or waits for one.</summary>
@@ -15,7 +15,7 @@ public enum Role : byte
     /// <summary>Leads.</summary>
     Leader = 2,
 
-    /// <summary>Has a copy and no vote.</summary>
+    /// <summary>Replicates the log and has no vote.</summary>
     Learner = 3,
 }
 
@@ -26,9 +26,11 @@ public enum Role : byte
 public sealed record Member(string Id, Uri Url, PeerAddress Peer);
 
 /// <summary>What this node knows of a member.</summary>
-/// <param name="Configured">The member, and what it counts for.</param>
+/// <param name="Configured">The member and its role.</param>
 /// <param name="MatchIndex">The last index known to be on its disk; null when this node can't know (it does not lead).</param>
-/// <param name="LastContact">Time since it last answered this node (or, on a follower, since the leader last spoke); null for never.</param>
+/// <param name="LastContact">
+/// The time since it last responded to this node (on a follower, since the leader's last message); null for never.
+/// </param>
 /// <param name="Snapshot">How far a snapshot has come that is being sent to it, or is being received when it is this node; null for none.</param>
 public sealed record MemberStatus(
     ConfiguredMember Configured, long? MatchIndex, TimeSpan? LastContact, SnapshotProgress? Snapshot = null)
@@ -36,36 +38,42 @@ public sealed record MemberStatus(
     /// <summary>Its name and addresses.</summary>
     public Member Member => Configured.Member;
 
-    /// <summary>The room on its disk as it said last; null when this node can't know (it does not lead).</summary>
+    /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
     public PeerRoom? Room { get; init; }
 
-    /// <summary>The newest entries that it can apply, as it said last; null while it has said nothing.</summary>
+    /// <summary>
+    /// The newest entry format that it can apply, as it reported last; null if it has not reported one.
+    /// </summary>
     public int? StateVersion { get; init; }
 
-    /// <summary>How long it lately took to answer heartbeats; null for this node itself.</summary>
+    /// <summary>The recent round-trip times of its heartbeats; null for this node itself.</summary>
     public LatencyWindow? RoundTrips { get; init; }
 }
 
-/// <summary>How far a snapshot has come on its way.</summary>
-/// <param name="Index">The entry it stands at.</param>
+/// <summary>The progress of a snapshot transfer.</summary>
+/// <param name="Index">The index of the last entry that the snapshot includes.</param>
 /// <param name="Sent">The bytes that the receiver has.</param>
 /// <param name="Total">The bytes of all its files.</param>
 public sealed record SnapshotProgress(long Index, long Sent, long Total)
 {
-    /// <summary>Whether the receiver's disk had no room for it at the last try. Only the receiver knows.</summary>
+    /// <summary>
+    /// Whether the receiver had too little free disk space at the last attempt. Only the receiver knows.
+    /// </summary>
     public bool LacksRoom { get; init; }
 }
 
-/// <summary>The room on another node's disk, as it says with each answer to its leader.</summary>
+/// <summary>The free disk space that another node reports in each response to its leader.</summary>
 /// <param name="Free">Its free bytes.</param>
 /// <param name="IsLow">Whether that is less than its reserve.</param>
 public sealed record PeerRoom(long Free, bool IsLow);
 
-/// <summary>Who leads, as this node sees it: what every answer carries.</summary>
+/// <summary>The leader as this node sees it. Every response carries this information.</summary>
 /// <param name="Role">What this node is now.</param>
 /// <param name="Leader">Who leads, as far as it knows.</param>
 /// <param name="Term">Its current term.</param>
-/// <param name="IsRebuilding">Whether its disk lost what it had, and it has not caught up yet: it can answer no read by itself.</param>
+/// <param name="IsRebuilding">
+/// Whether the node has lost its data and has not caught up yet. It then can't serve reads locally.
+/// </param>
 public sealed record LeadershipInfo(Role Role, Member? Leader, long Term, bool IsRebuilding = false);
 
 /// <summary>This node's view of the cluster.</summary>
@@ -87,7 +95,7 @@ public sealed record ConsensusStatus(
     long AppliedIndex,
     ImmutableArray<MemberStatus> Members)
 {
-    /// <summary>The index of the entry by which the members are what they are; 0 while they are those the cluster began with.</summary>
+    /// <summary>The index of the entry with the current configuration; 0 for the initial configuration.</summary>
     public long Configuration { get; init; }
 
     /// <summary>That entry's term.</summary>
@@ -99,16 +107,16 @@ public sealed record ConsensusStatus(
     /// <summary>The <see cref="ClusterConfiguration.Origin"/> in that entry.</summary>
     public ulong Origin { get; init; }
 
-    /// <summary>The first index of its log: what is before it is in its rows alone.</summary>
+    /// <summary>The first index of its log. Earlier entries are reflected only in the rows.</summary>
     public long FirstIndex { get; init; } = 1;
 
     /// <summary>The time of its history's first write, in µs since 1970; 0 if it knows none.</summary>
     public long FirstWriteTime { get; init; }
 
-    /// <summary>Up to which version entries are proposed.</summary>
+    /// <summary>The newest entry format that is proposed.</summary>
     public int StateVersion { get; init; }
 
-    /// <summary>Up to which version this node can apply entries.</summary>
+    /// <summary>The newest entry format that this node can apply.</summary>
     public int OwnStateVersion { get; init; }
 
     /// <summary>Who decides that it stands for election.</summary>
@@ -129,7 +137,9 @@ public sealed record ConsensusStatus(
     public string? Rebuilding =>
         RebuildReason ?? (IsNew && HasBegun && Role != Role.Learner ? "its folder was empty" : null);
 
-    /// <summary>Why this follower can't call the leader, although it hears it; null when it can.</summary>
+    /// <summary>
+    /// Why this follower can't connect to the leader, although it receives its messages; null when it can.
+    /// </summary>
     public string? LeaderUnreachable { get; init; }
 
     private bool HasBegun => LastIndex > 0 || Leader is not null;

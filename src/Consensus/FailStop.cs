@@ -9,7 +9,7 @@ public static class ExitCode
     /// <summary>A clean stop.</summary>
     public const int Ok = 0;
 
-    /// <summary>Broken code: an exception nobody expected.</summary>
+    /// <summary>A bug: an unexpected exception.</summary>
     public const int Internal = 1;
 
     /// <summary>An option is missing or wrong.</summary>
@@ -30,7 +30,10 @@ public static class ExitCode
     /// <summary>What is on disk is damaged, or this replica differs from the others.</summary>
     public const int Corrupt = 7;
 
-    /// <summary>This machine's clock was too far from the other nodes' or from the history's: nodes of earlier versions ended so, later ones wait.</summary>
+    /// <summary>
+    /// This machine's clock was too far from the other nodes' or from the history's. Only earlier versions exit with
+    /// this code; later ones wait.
+    /// </summary>
     public const int Clock = 8;
 
     /// <summary>This node was removed from the cluster: it has nothing more to do.</summary>
@@ -39,25 +42,27 @@ public static class ExitCode
     /// <summary>The cluster does not let this node join.</summary>
     public const int JoinRefused = 10;
 
-    /// <summary>The process may open no more files: its disk is well, and it can be started again.</summary>
+    /// <summary>The process reached the limit of open files. Its disk is healthy, and it can be restarted.</summary>
     public const int OpenFiles = 11;
 }
 
-/// <summary>An exception after which the process can't go on.</summary>
+/// <summary>An exception after which the process can't continue.</summary>
 public interface IHasExitCode
 {
     /// <summary>The code with which the process ends.</summary>
     int ExitCode { get; }
 }
 
-/// <summary>Ends the process at once when going on could break a promise.</summary>
+/// <summary>Ends the process at once, when continuing could break a guarantee.</summary>
 public static partial class FailStop
 {
     private static readonly Lock _ending = new();
     private static IDisposable? _log;
 
-    /// <summary>From now on this log writes out what it still holds before the process ends: those lines tell what led to it.</summary>
-    /// <param name="log">Writes out its lines when it is disposed of, and takes a bounded time over it.</param>
+    /// <summary>
+    /// Registers the log to flush before the process ends, because its last lines explain the failure.
+    /// </summary>
+    /// <param name="log">Flushes its lines when it is disposed, in bounded time.</param>
     internal static void WriteOutFirst(IDisposable log) => Volatile.Write(ref _log, log);
 
     /// <summary>Writes one line to standard error and exits, without unwinding, finalisers or a stack trace.</summary>
@@ -66,7 +71,7 @@ public static partial class FailStop
     [DoesNotReturn]
     public static void Now(int code, string message)
     {
-        // The first failure names the exit code. Those that follow from it wait here for the end.
+        // The first failure determines the exit code. Later ones block here until the process ends.
         _ending.Enter();
         Interlocked.Exchange(ref _log, null)?.Dispose();
         Console.Error.WriteLine($"raftcluster-node: {message}");
@@ -82,8 +87,8 @@ public static partial class FailStop
     }
 
     /// <summary>
-    /// From now on a broken invariant ends the process wherever it is thrown, before any handler can go on from it.
-    /// <see cref="Invariant.Tolerate"/> makes the exceptions.
+    /// From now on, a broken invariant ends the process where it is thrown, before any handler can catch it.
+    /// <see cref="Invariant.Tolerate"/> allows exceptions to this rule.
     /// </summary>
     public static void OnBrokenInvariants() => AppDomain.CurrentDomain.FirstChanceException += static (_, thrown) =>
     {

@@ -1,12 +1,15 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Tells how the cluster stands and who leads. It changes nothing.</summary>
+/// <summary>A read-only view of the cluster's status and its leader.</summary>
 public interface IClusterStatus
 {
-    /// <summary>This node's view of the cluster, now. Cheap; made anew for each call.</summary>
+    /// <summary>This node's current view of the cluster. It is cheap, and built for each call.</summary>
     ConsensusStatus Status { get; }
 
-    /// <summary>The part of <see cref="Status"/> that every answer carries. Asked for by each request: an implementation may keep it.</summary>
+    /// <summary>
+    /// The part of <see cref="Status"/> that every response carries. Each request reads it, so an implementation may
+    /// cache it.
+    /// </summary>
     LeadershipInfo Leadership
     {
         get
@@ -20,12 +23,13 @@ public interface IClusterStatus
     int StateVersion { get; }
 
     /// <summary>
-    /// Tells this history from every other one: from that before a restore or a recovery, and from that of a cluster
-    /// which began anew with the same members. It is the same on all members, and an upgrade does not change it.
+    /// Distinguishes this history from every other: from the one before a restore or a recovery, and from that of a
+    /// cluster that was recreated with the same members. It is the same on all members, and an upgrade does not change
+    /// it.
     /// </summary>
     /// <remarks>
-    /// It comes with the log, so do not keep it from the node's start. It is final once this node has applied
-    /// anything that needs state version 3 or later.
+    /// It comes with the log, so do not cache it at startup. It is final once this node has applied anything that needs
+    /// state version 3 or later.
     /// </remarks>
     ulong HistoryId { get; }
 
@@ -35,16 +39,19 @@ public interface IClusterStatus
     /// </summary>
     ulong? SessionOrigin => 0;
 
-    /// <summary>What it has to say of itself to who measures, now. Made anew for each call; it may read from the log.</summary>
+    /// <summary>The current gauges, for metrics. They are built for each call, which may read from the log.</summary>
     ConsensusFigures Figures => ConsensusFigures.None;
 
     /// <summary>
-    /// The term in which this node leads and has committed; 0 when it does not lead. Nobody leads a term twice, so who
-    /// sees the same term again knows that nobody else led in between.
+    /// The term in which this node leads and has committed an entry; 0 when it does not lead. No term is led twice, so
+    /// a caller that sees the same term again knows that no other node led in between.
     /// </summary>
     long LedTerm { get; }
 
-    /// <summary>This machine's clock, as far as the other nodes' agree with it: by it history is given its times, and is measured.</summary>
+    /// <summary>
+    /// This machine's clock, as far as the other nodes' clocks agree with it. It gives the history its timestamps, and
+    /// measures their age.
+    /// </summary>
     TimeProvider Clock => TimeProvider.System;
 
     /// <summary>Waits until some node, this one or another, is known to lead and to have committed in its own term as far as this node can tell.</summary>
@@ -52,24 +59,26 @@ public interface IClusterStatus
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation);
 
-    /// <summary>Waits until <see cref="LedTerm"/> is another than <paramref name="known"/>.</summary>
-    /// <returns>What it is then.</returns>
+    /// <summary>Waits until <see cref="LedTerm"/> differs from <paramref name="known"/>.</summary>
+    /// <returns>The new value.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation);
 
     /// <summary>
-    /// Whether this node leads, or is about to: elected, it must commit something of its own term before it may answer
-    /// anybody. Waits for that.
+    /// Whether this node leads. A newly elected leader must commit an entry of its own term before it may serve
+    /// requests; this waits for that.
     /// </summary>
     ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => ValueTask.FromResult(false);
 
     /// <summary>
-    /// Cancelled a moment after this node has learned that another member leads in place of this one. Whatever still
-    /// waits for its response then gives up.
+    /// A token that is cancelled shortly after this node learns that another member has replaced this leader. It ends
+    /// the waits for the old leader's responses.
     /// </summary>
     CancellationToken WhenReplaced(Member leader) => CancellationToken.None;
 
-    /// <summary>Waits until another than <paramref name="known"/> leads, or nobody does, but not longer than <paramref name="limit"/>.</summary>
+    /// <summary>
+    /// Waits until the leader is no longer <paramref name="known"/>, but not longer than <paramref name="limit"/>.
+    /// </summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation);
 }

@@ -2,7 +2,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>All that agreement offers. A part that needs only one of the smaller interfaces takes that one.</summary>
+/// <summary>
+/// Everything that consensus offers. A component that needs only one of the smaller interfaces should depend on that
+/// one.
+/// </summary>
 public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, IClusterStatus
 {
     /// <summary>
@@ -11,7 +14,10 @@ public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, I
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask ResignAsync(CancellationToken cancellation);
 
-    /// <summary>The rows can't be read or written any more: ends the process, with what the next start must know on the disk.</summary>
+    /// <summary>
+    /// Ends the process because the rows can no longer be read or written, after recording on disk what the next start
+    /// must know.
+    /// </summary>
     /// <param name="failed">What happened.</param>
     void Fail(StorageException failed) => FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 }

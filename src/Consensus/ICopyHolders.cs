@@ -2,71 +2,75 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Who holds the copies of leaderless tables, and the way to them.</summary>
+/// <summary>
+/// What tables without a leader need from consensus: which nodes store their replicas, and the links to those nodes.
+/// </summary>
 internal interface ICopyHolders
 {
-    /// <summary>The holders by the newest committed configuration. Asked for by each request.</summary>
+    /// <summary>The replica nodes according to the newest committed configuration. Each request reads it.</summary>
     CopyHolders Holders { get; }
 
     /// <inheritdoc cref="IClusterStatus.HistoryId"/>
     ulong HistoryId { get; }
 
     /// <summary>
-    /// Up to which revision this node may have lost what it had acknowledged: until it has caught up after a start with an empty or damaged
-    /// folder, nobody knows. 0 for nothing.
+    /// The revision up to which this node may have lost data that it acknowledged; 0 for none. After a start with an
+    /// empty or damaged folder, it is unknown until the node has caught up.
     /// </summary>
     long LostUpTo { get; }
 
-    /// <summary>The way to another member; null when there is none now.</summary>
+    /// <summary>The link to another member; null when there is none now.</summary>
     ICopyLink? LinkTo(string id);
 
-    /// <summary>Who answers the other copies; null, as at first, for nobody.</summary>
+    /// <summary>The handler for the requests of other replicas; null, as at first, for none.</summary>
     ICopyDuties? CopyDuties { set; }
 }
 
-/// <summary>The nodes that hold the copies: the voters.</summary>
-/// <param name="Configuration">The index of the configuration that says so.</param>
+/// <summary>The nodes that store the replicas: the voters.</summary>
+/// <param name="Configuration">The index of the configuration that lists them.</param>
 /// <param name="Nodes">Their names.</param>
-/// <param name="Own">The place of this node among them; -1 when it holds none.</param>
+/// <param name="Own">This node's position among them; -1 when it stores no replica.</param>
 internal sealed record CopyHolders(long Configuration, ImmutableArray<string> Nodes, int Own)
 {
-    /// <summary>How many are more than half of them.</summary>
+    /// <summary>The smallest majority of them.</summary>
     public int Majority => (Nodes.Length / 2) + 1;
 
-    /// <summary>The voters but this node.</summary>
+    /// <summary>The voters other than this node.</summary>
     public IEnumerable<string> Others => Nodes.Where((_, at) => at != Own);
 
     /// <summary>The members without a vote.</summary>
     public ImmutableArray<string> Learners { get; init; } = [];
 }
 
-/// <summary>The way to another copy.</summary>
+/// <summary>The link to another node's replica.</summary>
 internal interface ICopyLink
 {
-    /// <summary>Asks the other node's copy of leaderless tables.</summary>
-    /// <param name="channel">By which connection.</param>
-    /// <param name="frame">The whole frame.</param>
-    /// <param name="read">Reads the answer's body, of which it may keep nothing.</param>
-    /// <param name="limit">How long the answer may take.</param>
+    /// <summary>Sends a request to the other node's replica of the tables without a leader.</summary>
+    /// <param name="channel">The connection to use.</param>
+    /// <param name="frame">The complete frame.</param>
+    /// <param name="read">Parses the response's body. It must not keep a reference to the bytes.</param>
+    /// <param name="limit">How long the response may take.</param>
     /// <param name="token">Cancels the call.</param>
-    /// <exception cref="Transport.PeerUnavailableException">No answer: perhaps it did what it was asked for.</exception>
+    /// <exception cref="Transport.PeerUnavailableException">
+    /// No response came. The request may have been carried out.
+    /// </exception>
     ValueTask<TReply> AskCopyAsync<TReply>(
         PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token);
 }
 
-/// <summary>What a node does for the other copies.</summary>
+/// <summary>What a node's replica does for the other replicas and for membership changes.</summary>
 internal interface ICopyDuties
 {
-    /// <summary>Answers a frame of requests.</summary>
-    /// <param name="channel">The connection that it came by.</param>
+    /// <summary>Handles a frame of requests.</summary>
+    /// <param name="channel">The connection on which it arrived.</param>
     /// <param name="body">Its body, which stays as it is.</param>
     /// <param name="token">Ends the wait.</param>
-    /// <returns>The whole frame of the answer.</returns>
+    /// <returns>The complete frame of the response.</returns>
     ValueTask<byte[]> AnswerAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token);
 
-    /// <summary>Has the copies get ready for a member to gain or lose its vote, and waits a moment for that.</summary>
+    /// <summary>Prepares the replicas for a member to gain or lose its vote, and waits briefly for that.</summary>
     /// <param name="node">The member.</param>
-    /// <param name="isAlive">Whether it does not count as dead: a dead one delivers nothing.</param>
+    /// <param name="isAlive">Whether the member counts as alive. A dead one delivers no rows.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>Why the change must wait; null when it may be made.</returns>
     ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation);
@@ -90,5 +94,5 @@ internal interface ICopyDuties
 
 /// <summary>Why a member can't be removed now.</summary>
 /// <param name="Why">The cause.</param>
-/// <param name="IsFinal">Whether asking again can't help.</param>
+/// <param name="IsFinal">Whether a retry can't help.</param>
 internal sealed record RemovalWait(string Why, bool IsFinal);

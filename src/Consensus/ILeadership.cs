@@ -1,14 +1,16 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Who leads, by an operator's will.</summary>
+/// <summary>The operator's commands that change the leader.</summary>
 public interface ILeadership
 {
     /// <summary>
-    /// Hands the leadership over, while this node has it. Writes wait from the moment at which nothing new is taken until
-    /// the other node leads, or it is certain that it won't; then this node goes on leading.
+    /// Hands the leadership over, if this node has it. Writes wait from the moment when the leader stops accepting them
+    /// until the other node leads. If the transfer fails, this node continues to lead.
     /// </summary>
-    /// <param name="to">The id of the node that is to lead; null for the one that has the most of the log.</param>
-    /// <param name="cancellation">Cancelled when the caller waits no longer; what has begun is finished then, in a bounded time.</param>
+    /// <param name="to">The id of the node that is to lead; null for the one with the longest log.</param>
+    /// <param name="cancellation">
+    /// Cancels the caller's wait. A transfer that has started is still finished, in bounded time.
+    /// </param>
     ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation);
 
     /// <summary>Lets this node stand for election, whatever its mode, when no leader can be proven to lead.</summary>
@@ -16,29 +18,29 @@ public interface ILeadership
     ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation);
 
     /// <summary>
-    /// Leaves leading to the others, or ends that: a drained node hands over, and does not stand for election. It votes and
-    /// replicates, and stays drained over restarts.
+    /// Drains this node, or ends that. A drained node hands over the leadership and does not stand for election. It
+    /// still votes and replicates, and stays drained across restarts.
     /// </summary>
     /// <param name="drained">Whether it is to be drained.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation);
 }
 
-/// <summary>What came of it.</summary>
+/// <summary>The result of an <see cref="ILeadership"/> command.</summary>
 public abstract record LeadershipResult
 {
     private LeadershipResult()
     {
     }
 
-    /// <summary>It is so.</summary>
-    /// <param name="Leader">Who leads now; null when nobody is known to.</param>
+    /// <summary>The command succeeded.</summary>
+    /// <param name="Leader">The current leader; null when none is known.</param>
     public sealed record Done(Member? Leader) : LeadershipResult;
 
-    /// <summary>This node does not lead: whoever does can do it. Nothing was done.</summary>
+    /// <summary>Nothing was done, because this node does not lead. Send the command to the leader.</summary>
     public sealed record NotLeader : LeadershipResult;
 
     /// <summary>It can't be done now.</summary>
-    /// <param name="Why">Why, in a sentence without its end.</param>
+    /// <param name="Why">The reason, as a sentence without a full stop.</param>
     public sealed record Refused(string Why) : LeadershipResult;
 }

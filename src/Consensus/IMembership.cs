@@ -4,8 +4,10 @@ namespace RaftCluster.Node.Consensus;
 public interface IMembership
 {
     /// <summary>Changes who the members are, on this node, which must be the leader.</summary>
-    /// <param name="change">What is asked for.</param>
-    /// <param name="cancellation">Cancelled when the caller waits no longer: the answer is then unknown unless nothing was proposed yet.</param>
-    /// <returns>Done, refused with the reason, or unknown. Never throws for what the cluster does.</returns>
+    /// <param name="change">The requested change.</param>
+    /// <param name="cancellation">
+    /// Cancelled when the caller waits no longer: the response is then unknown unless nothing was proposed yet.
+    /// </param>
+    /// <returns>Done, rejected with the reason, or unknown. Never throws for what the cluster does.</returns>
     ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation);
 }

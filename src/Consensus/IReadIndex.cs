@@ -1,11 +1,11 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Tells a reader when this copy is fresh enough.</summary>
+/// <summary>Lets a reader wait until this node's replica is fresh enough for its read.</summary>
 public interface IReadIndex
 {
     /// <summary>
-    /// Proves with a round to a majority, begun after this call, that this cluster's leader (this node, or the one a
-    /// follower asks) leads now. All callers who wait at the same moment share a round.
+    /// Confirms the leader (this node, or the one that this follower calls) with a round to a majority that starts
+    /// after this call. All callers that wait at the same moment share a round.
     /// </summary>
     /// <returns>
     /// The log index that a linearizable read must wait for, and when the round began on this node's monotonic clock;

@@ -3,12 +3,15 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>A thread that does one thing whenever it is woken, and gives way to all others while processors are busy.</summary>
+/// <summary>
+/// A thread that runs one action each time it is woken, and yields to all other threads while the processors are busy.
+/// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="run">What it does. An exception ends the process.</param>
 internal sealed partial class LowPriorityThread(string name, Action run) : IDisposable
 {
-    // Added to the process's own: as much of a busy processor as a tenth of what any other thread gets.
+    // Added to the process's niceness. The thread then gets about a tenth of another thread's share of a busy
+    // processor.
     private const int Niceness = 10;
 
     /// <summary>
@@ -22,7 +25,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
     private Thread? _thread;
     private volatile bool _isOver;
 
-    /// <summary>Has it run once more; runs that were asked for while it was busy are one.</summary>
+    /// <summary>Requests one more run. Requests made while the thread is busy are merged into one.</summary>
     public void Wake()
     {
         lock (_starting)
@@ -42,7 +45,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
         }
     }
 
-    /// <summary>Ends it after the run it is in, which is not waited for.</summary>
+    /// <summary>Ends the thread after its current run, without waiting for it.</summary>
     public void Dispose()
     {
         lock (_starting)
@@ -70,7 +73,8 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
     {
         if (OperatingSystem.IsLinux())
         {
-            // There .NET leaves priorities alone, and this is about the calling thread only. Refused, it goes on like the others.
+            // On Linux, .NET ignores thread priorities, and nice affects only the calling thread. If it fails, the
+            // priority stays normal.
             _ = Nice(Niceness);
         }
 
@@ -86,7 +90,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
 
         lock (_starting)
         {
-            // Whoever ends this thread may be about to wake it for that.
+            // Under the lock, because Dispose may be about to set these events.
             _woken.Dispose();
             _ended.Dispose();
         }

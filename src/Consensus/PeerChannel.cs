@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>What a connection between two nodes is for: votes and questions never queue behind entries.</summary>
+/// <summary>
+/// The purpose of a connection between two nodes. Each purpose has its own connection, so that votes and queries never
+/// queue behind entries.
+/// </summary>
 internal enum PeerChannel : byte
 {
     /// <summary>Entries and heartbeats.</summary>
@@ -9,24 +12,24 @@ internal enum PeerChannel : byte
     /// <summary>Votes.</summary>
     Votes = 2,
 
-    /// <summary>Questions to a leader, which may take as long as a round to the majority.</summary>
+    /// <summary>Read index queries to a leader, which may take as long as a round to the majority.</summary>
     Questions = 3,
 
-    /// <summary>Snapshots, which take as long as they take.</summary>
+    /// <summary>Snapshot transfers, which have no time bound.</summary>
     Snapshots = 4,
 
-    /// <summary>A leader's orders, which must not wait for a follower's questions.</summary>
+    /// <summary>A leader's orders, which must not wait for a follower's queries.</summary>
     Orders = 5,
 
-    /// <summary>What a follower was asked for and the leader is to propose, which takes as long as agreement does.</summary>
+    /// <summary>Transactions that a follower forwards to the leader, which take as long as a commit.</summary>
     Proposals = 6,
 
-    /// <summary>Rows that another copy of a leaderless table is to keep.</summary>
+    /// <summary>Writes to another replica of a table without a leader.</summary>
     CopyWrites = 7,
 
-    /// <summary>Rows that another copy of a leaderless table is asked for.</summary>
+    /// <summary>Reads from another replica of a table without a leader.</summary>
     CopyReads = 8,
 
-    /// <summary>Comparisons of whole copies, which take as long as they take.</summary>
+    /// <summary>Comparisons of complete replicas, which have no time bound.</summary>
     CopyComparisons = 9,
 }

@@ -1,9 +1,11 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Waits for a number that only grows: an applied index, a revision.</summary>
+/// <summary>
+/// Lets callers wait until a number that only grows, such as the applied index or the revision, reaches a target.
+/// </summary>
 internal sealed class ProgressGate(long reached)
 {
-    /// <summary>So many that gave up are not worth a walk over all.</summary>
+    /// <summary>Fewer cancelled waiters than this are not worth a scan of the queue.</summary>
     private const int LeastToForget = 64;
 
     private readonly Lock _gate = new();
@@ -15,10 +17,10 @@ internal sealed class ProgressGate(long reached)
     /// <summary>The number reached.</summary>
     public long Reached => Volatile.Read(ref _reached);
 
-    /// <summary>Whether anybody waits.</summary>
+    /// <summary>Whether any caller waits.</summary>
     public bool IsAwaited => _isAwaited;
 
-    /// <summary>How many are remembered: those who wait, and some who gave up.</summary>
+    /// <summary>The number of queued waiters, including cancelled ones that are not purged yet.</summary>
     internal int Remembered
     {
         get
@@ -30,10 +32,10 @@ internal sealed class ProgressGate(long reached)
         }
     }
 
-    /// <summary>Called when somebody begins to wait. Set before anybody does.</summary>
+    /// <summary>Called when a caller starts to wait. It must be set before the first wait.</summary>
     public Action? OnWait { private get; set; }
 
-    /// <summary>Raises the number and wakes who waited for it; a smaller number changes nothing.</summary>
+    /// <summary>Raises the number and wakes its waiters. A smaller number changes nothing.</summary>
     public void Advance(long to)
     {
         lock (_gate)
@@ -98,7 +100,10 @@ internal sealed class ProgressGate(long reached)
         }
     }
 
-    /// <summary>A waiter that gave up stays queued, completed, until there are as many of them as others: the number may never come.</summary>
+    /// <summary>
+    /// Counts a cancelled waiter, and purges the queue when half of it is cancelled. Their targets may never be
+    /// reached.
+    /// </summary>
     private void Forget()
     {
         lock (_gate)

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>The protocols between nodes that one of them speaks.</summary>
+/// <summary>The range of peer protocol versions that a node supports.</summary>
 /// <param name="Lowest">The oldest.</param>
 /// <param name="Highest">The newest.</param>
 internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
@@ -8,7 +8,7 @@ internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
     /// <summary>The newest protocol that this code speaks.</summary>
     public const ushort Newest = 8;
 
-    /// <summary>Those of this code, which include those of every release.</summary>
+    /// <summary>The range that this code supports, which includes the protocols of every release.</summary>
     public static ProtocolRange Own { get; } = new(4, Newest);
 
     /// <summary>The newest protocol that both speak; null when there is none.</summary>

@@ -1,10 +1,10 @@
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// A round that proves something to everybody who waits at the moment it begins. Who comes during a round waits for the
-/// next: its answers may be older than the question.
+/// Shares one confirmation round among all callers that wait when it starts. A caller that arrives during a round waits
+/// for the next one, because the running round's responses may be older than its call.
 /// </summary>
-/// <param name="round">One round. What it throws, those who wait for it are told.</param>
+/// <param name="round">Runs one round. Its exception is passed to the round's waiters.</param>
 internal sealed class SharedRound(Func<Task<long?>> round)
 {
     private readonly Lock _gate = new();
@@ -32,7 +32,7 @@ internal sealed class SharedRound(Func<Task<long?>> round)
     }
 
     /// <summary>
-    /// A caller that finds no round under way is alone in its round, so it goes on without a change of threads.
+    /// A caller that finds no round running is alone in its round, so it continues without a thread switch.
     /// </summary>
     private async Task<long?> RunAloneAsync()
     {

@@ -2,10 +2,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node;
 
-/// <summary>What a failing store means for the process.</summary>
+/// <summary>Maps failures of the row store to exit codes.</summary>
 internal static class StorageFaults
 {
-    /// <summary>The exit code that says so.</summary>
+    /// <summary>The exit code for a failure.</summary>
     public static int ExitCodeOf(StorageFault fault) => fault switch
     {
         StorageFault.DiskFull => ExitCode.DiskFull,

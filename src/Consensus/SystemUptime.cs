@@ -2,13 +2,16 @@ using System.Globalization;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>How long this machine has been on, and not only awake.</summary>
+/// <summary>Measures how long this machine was suspended, from its uptime.</summary>
 internal static class SystemUptime
 {
     private const string File = "/proc/uptime";
 
-    /// <summary>Tells for how long the machine was suspended since this call: the steady clock stands still then, and what Linux tells of its uptime does not.</summary>
-    /// <param name="time">The steady clock.</param>
+    /// <summary>
+    /// Returns a function for the time that the machine was suspended since this call. The monotonic clock stands still
+    /// during suspension, and Linux's uptime does not.
+    /// </summary>
+    /// <param name="time">The monotonic clock.</param>
     public static Func<TimeSpan> Slept(TimeProvider time)
     {
         var begun = time.GetTimestamp();
@@ -20,7 +23,7 @@ internal static class SystemUptime
         return () => Read() is { } now ? now - on - time.GetElapsedTime(begun) : TimeSpan.Zero;
     }
 
-    /// <summary>Null where that can't be known.</summary>
+    /// <summary>The uptime; null where it is not available.</summary>
     private static TimeSpan? Read()
     {
         try

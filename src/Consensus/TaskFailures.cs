@@ -13,7 +13,7 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     private static volatile TaskFailures _ofProcess = new(NullLogger.Instance, WriteLine, TimeProvider.System);
     private long _count;
 
-    /// <summary>The one that gets the failures of the calling code.</summary>
+    /// <summary>The instance that receives the failures of the calling code.</summary>
     public static TaskFailures Current => _ofFlow.Value ?? _ofProcess;
 
     /// <summary>How many exceptions were reported.</summary>
@@ -25,14 +25,16 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// <summary>Is called with a task's name each time that the task runs. A test throws from it.</summary>
     public Action<string>? Starting { get; init; }
 
-    /// <summary>Makes this the one of the process. Until then a failure ends no process.</summary>
+    /// <summary>Makes this the process-wide instance. Until then, a failure ends no process.</summary>
     public void UseForProcess() => _ofProcess = this;
 
-    /// <summary>Makes this the one of all work that the caller starts, for a process with several nodes.</summary>
+    /// <summary>
+    /// Makes this the instance for all work that the caller starts, for a process with several nodes.
+    /// </summary>
     public void UseForFlow() => _ofFlow.Value = this;
 
-    /// <summary>Takes one exception.</summary>
-    /// <returns>What follows it. That is as declared, unless storage has failed.</returns>
+    /// <summary>Reports one exception.</summary>
+    /// <returns>What happens next: the declared action, unless the failure is fatal, as one of storage is.</returns>
     public OnFailure Report(string name, OnFailure declared, Exception failure)
     {
         Interlocked.Increment(ref _count);

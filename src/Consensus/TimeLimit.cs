@@ -1,13 +1,14 @@
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// Cancelled after some time, or with another token. A linked source would measure that time by the real clock.
+/// A token source that is cancelled after a timeout, or with another token. Unlike a linked source, it measures the
+/// timeout with a <see cref="TimeProvider"/>.
 /// </summary>
 internal sealed class TimeLimit : CancellationTokenSource
 {
     private readonly CancellationTokenRegistration _link;
 
-    /// <param name="limit">The time. <see cref="CancellationTokenSource.CancelAfter(TimeSpan)"/> sets it anew.</param>
+    /// <param name="limit">The timeout. <see cref="CancellationTokenSource.CancelAfter(TimeSpan)"/> resets it.</param>
     /// <param name="time">Measures it.</param>
     /// <param name="other">Cancels it earlier.</param>
     public TimeLimit(TimeSpan limit, TimeProvider time, CancellationToken other)

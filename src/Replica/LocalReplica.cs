@@ -7,8 +7,8 @@ using RaftCluster.Replica.Sync;
 namespace RaftCluster.Replica;
 
 /// <summary>
-/// Some of a cluster's rows in a SQLite file, with an outbox of the writes that were made here. Each write is applied
-/// exactly once after any time offline, or is refused and kept. Any number of threads may use one replica.
+/// An offline-capable replica of some of a cluster's rows, stored in a SQLite file with an outbox of local writes.
+/// However long the device is offline, each write is either applied exactly once, or rejected and kept. Thread-safe.
 /// </summary>
 public sealed class LocalReplica : IAsyncDisposable
 {
@@ -24,21 +24,25 @@ public sealed class LocalReplica : IAsyncDisposable
     }
 
     /// <summary>
-    /// Rows may read differently now, by a write here, a download or a refusal. It is raised on a thread of the pool,
-    /// and syncing waits for it. What a handler throws is traced and dropped.
+    /// Raised when rows may have changed because of a local write, a download or a rejection. Handlers run on a
+    /// thread-pool thread, and syncing waits for them. Their exceptions are traced and ignored.
     /// </summary>
     public event EventHandler<ReplicaChangedEventArgs>? Changed;
 
-    /// <summary>How many writes wait, when the device last had all rows, and why it waits.</summary>
+    /// <summary>The number of pending writes, the time of the last complete sync, and the current error.</summary>
     public ReplicaStatus Status => new(_store.Outbox.Pending, _store.Device.LastSync, _sync.Error);
 
-    /// <summary>Opens a device's file, or makes it. That needs no network.</summary>
+    /// <summary>Opens or creates a device's file. This needs no network.</summary>
     /// <param name="path">The file. One replica has it open at a time.</param>
-    /// <param name="client">The way to the cluster. It stays the caller's, and must outlive the replica.</param>
+    /// <param name="client">
+    /// The client for the cluster. The caller keeps ownership, and it must outlive the replica.
+    /// </param>
     /// <param name="options">Which rows to keep.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="ArgumentException">A scope is none, or there are more than 16.</exception>
-    /// <exception cref="IOException">The file can't be opened, is in use, or is no replica of this version.</exception>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="ArgumentException">A scope is invalid, or there are more than 16.</exception>
+    /// <exception cref="IOException">
+    /// The file can't be opened, is in use, or is not a replica of this version.
+    /// </exception>
     public static async Task<LocalReplica> OpenAsync(
         string path, RaftClusterClient client, ReplicaOptions options, CancellationToken cancellation = default)
     {
@@ -63,7 +67,7 @@ public sealed class LocalReplica : IAsyncDisposable
     /// <inheritdoc cref="WriteAsync(IEnumerable{ReplicaChange}, CancellationToken)"/>
     public Task WriteAsync(params ReplicaChange[] changes) => WriteAsync(changes, CancellationToken.None);
 
-    /// <summary>Changes several rows as one write, which the cluster applies whole or refuses whole.</summary>
+    /// <summary>Changes several rows in one write, which the cluster applies or rejects atomically.</summary>
     /// <exception cref="ArgumentException">A row is named twice, or there are more than 1,000 rows or 4
     /// MiB.</exception>
     public async Task WriteAsync(IEnumerable<ReplicaChange> changes, CancellationToken cancellation = default)
@@ -85,17 +89,17 @@ public sealed class LocalReplica : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until all earlier writes are applied or refused, and the device has all that the cluster had acknowledged
+    /// Waits until all earlier writes are applied or rejected, and the device has all that the cluster had acknowledged
     /// when this was called.
     /// </summary>
     /// <exception cref="RaftClusterException">
-    /// The cluster can't be reached within the client's patience, or refuses the token, a scope or the whole upload.
+    /// The cluster can't be reached within the client's timeout, or rejects the token, a scope or the entire upload.
     /// Nothing is lost, and the other scopes are synced.
     /// </exception>
     public Task SyncAsync(CancellationToken cancellation = default) =>
         Task.Run(() => _sync.SyncAsync(cancellation), cancellation);
 
-    /// <summary>The writes that were refused, in the order in which they were made.</summary>
+    /// <summary>The writes that were rejected, in the order in which they were made.</summary>
     public Task<IReadOnlyList<RefusedWrite>> RefusedAsync(CancellationToken cancellation = default) =>
         _store.ReadAsync<IReadOnlyList<RefusedWrite>>(
             () => _store.Outbox.Refused().ConvertAll(one => new RefusedWrite(this, one.Write, one.Why, one.Changes)),
@@ -148,7 +152,7 @@ public sealed class LocalReplica : IAsyncDisposable
             }
             catch (Exception failure)
             {
-                // The change is stored. A write that threw now would be made twice.
+                // The change is already stored. If the write threw now, the caller would repeat it.
                 Trace.TraceError($"A handler of LocalReplica.Changed failed: {failure}");
             }
         }

@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace RaftCluster.Replica;
 
-/// <summary>Why a write was refused. The device stores it in the JSON of the cluster's answer.</summary>
+/// <summary>
+/// The reason why a write was rejected. The device stores it in the same JSON format as the cluster's response.
+/// </summary>
 internal sealed record Refusal(string Code, string? Detail, ReplicaKey? Row, IReadOnlyList<string> Columns)
 {
     public const string OutOfStepCode = "out-of-step";

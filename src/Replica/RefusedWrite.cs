@@ -2,19 +2,18 @@ using System.Text.Json;
 
 namespace RaftCluster.Replica;
 
-/// <summary>One row of a refused write.</summary>
+/// <summary>One row of a rejected write.</summary>
 /// <param name="Table">Its table.</param>
-/// <param name="Key">Its key.</param>
+/// <param name="Key">The row's key.</param>
 /// <param name="Base">The row as the app saw it; null for an insert.</param>
-/// <param name="Value">What the app made of it; null for a delete.</param>
-/// <param name="Columns">With <c>conflict</c>: the columns that somebody else has changed, in the first such
-/// row.</param>
+/// <param name="Value">The row as the app wrote it; null for a delete.</param>
+/// <param name="Columns">
+/// With <c>conflict</c>: the columns that another writer has changed, in the first such row.
+/// </param>
 public sealed record RefusedRow(
     string Table, string Key, JsonElement? Base, JsonElement? Value, IReadOnlyList<string> Columns);
 
-/// <summary>
-/// A write that the cluster did not take. It stays on the device until the app retries or discards it.
-/// </summary>
+/// <summary>A write that the cluster rejected. It stays on the device until the app retries or discards it.</summary>
 public sealed class RefusedWrite
 {
     private readonly LocalReplica _replica;
@@ -39,25 +38,27 @@ public sealed class RefusedWrite
     public string Code { get; }
 
     /// <summary>
-    /// Whether the device can't know that the cluster lacks the write. A retry may then add to a sum twice, so look at
-    /// the rows first. This happens only with <c>out-of-step</c>.
+    /// Whether the cluster may have applied the write after all. A retry could then add to a sum twice, so check the
+    /// rows first. This happens only with <c>out-of-step</c>.
     /// </summary>
     public bool MayBeApplied { get; }
 
-    /// <summary>Why, in a sentence; null if the code says all.</summary>
+    /// <summary>A description of the reason; null if the code is sufficient.</summary>
     public string? Detail { get; }
 
     /// <summary>All rows of the write.</summary>
     public IReadOnlyList<RefusedRow> Rows { get; }
 
-    /// <summary>Makes it a pending write again, behind all others. Nothing happens if it is gone already.</summary>
+    /// <summary>
+    /// Queues the write again, after all pending writes. Does nothing if it was already retried or discarded.
+    /// </summary>
     /// <param name="wins">Whether it also replaces values that this device had not seen.</param>
-    /// <param name="cancellation">Gives up before anything is changed.</param>
+    /// <param name="cancellation">Cancels the call before anything is changed.</param>
     public Task RetryAsync(bool wins = false, CancellationToken cancellation = default) =>
         _replica.RetryAsync(_write, wins, cancellation);
 
-    /// <summary>Forgets it.</summary>
-    /// <param name="cancellation">Gives up before anything is changed.</param>
+    /// <summary>Discards the write.</summary>
+    /// <param name="cancellation">Cancels the call before anything is changed.</param>
     public Task DiscardAsync(CancellationToken cancellation = default) => _replica.DiscardAsync(_write, cancellation);
 
     private static JsonElement? ElementOf(byte[]? json)

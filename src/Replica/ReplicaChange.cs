@@ -26,16 +26,16 @@ public sealed class ReplicaChange
     /// <summary>The row as the app saw it; null for an insert.</summary>
     internal byte[]? Base { get; }
 
-    /// <summary>What the app made of it; null for a delete.</summary>
+    /// <summary>The row as the app wrote it; null for a delete.</summary>
     internal byte[]? Value { get; }
 
-    /// <summary>The earlier writes from the row that is its base; null for an insert.</summary>
+    /// <summary>The earlier writes that used the same row as their base; null for an insert.</summary>
     internal WrittenColumns? Earlier { get; init; }
 
     /// <summary>Whether it is a patch that changes no column.</summary>
     internal bool IsEmpty => Base is not null && Value is not null && Base.AsSpan().SequenceEqual(Value);
 
-    /// <summary>Refuses a key that no row can have.</summary>
+    /// <summary>Rejects a key that no row can have.</summary>
     internal static string Checked(string key)
     {
         ArgumentException.ThrowIfNullOrEmpty(key);

@@ -10,7 +10,7 @@ public sealed record ReplicaOptions
     public IReadOnlyList<string> Scopes { get; init; } = [];
 
     /// <summary>
-    /// Whether new writes also replace values that this device has not seen. By default they are refused.
+    /// Whether new writes also replace values that this device has not seen. By default they are rejected.
     /// </summary>
     public bool Wins { get; init; }
 

@@ -1,6 +1,6 @@
 namespace RaftCluster.Replica;
 
-/// <summary>A row as the device shows it. It is the base of a later patch or delete.</summary>
+/// <summary>A row as read from the device. Pass it to a later patch or delete, which uses it as its base.</summary>
 /// <typeparam name="T">The app's type of the table's rows.</typeparam>
 public sealed class ReplicaRow<T>
 {
@@ -15,7 +15,7 @@ public sealed class ReplicaRow<T>
     /// <summary>The cluster's row, with the columns of this device's own writes on top.</summary>
     public T Value { get; }
 
-    /// <summary>Whether a write of this row still waits for the cluster's answer.</summary>
+    /// <summary>Whether a write of this row still waits for the cluster's response.</summary>
     public bool IsPending { get; }
 
     internal string Table { get; }

@@ -22,7 +22,7 @@ public sealed class ReplicaTable<T>
     public string Name { get; }
 
     /// <summary>Reads a row.</summary>
-    /// <returns>Null if the device has none of this key.</returns>
+    /// <returns>The row, or null if the device does not have it.</returns>
     /// <exception cref="JsonException">The row does not fit the app's type.</exception>
     public async Task<ReplicaRow<T>?> GetAsync(string key, CancellationToken cancellation = default)
     {
@@ -65,28 +65,30 @@ public sealed class ReplicaTable<T>
         }
     }
 
-    /// <summary>Makes a row. If the cluster has one of this key, the two are merged.</summary>
-    /// <exception cref="ArgumentException">The key is none, or the row is beyond the limit of an upload.</exception>
+    /// <summary>Inserts a row. If the cluster already has one with this key, the two are merged.</summary>
+    /// <exception cref="ArgumentException">
+    /// The key is invalid, or the row exceeds the size limit of an upload.
+    /// </exception>
     public Task InsertAsync(string key, T value, CancellationToken cancellation = default) =>
         _replica.WriteAsync([Insert(key, value)], cancellation);
 
     /// <summary>Writes the columns in which a value differs from the row that was read.</summary>
-    /// <exception cref="ArgumentException">The row is beyond the limit of an upload.</exception>
+    /// <exception cref="ArgumentException">The row exceeds the size limit of an upload.</exception>
     public Task PatchAsync(ReplicaRow<T> read, T value, CancellationToken cancellation = default) =>
         _replica.WriteAsync([Patch(read, value)], cancellation);
 
-    /// <summary>Removes a row, unless somebody has changed it since it was read.</summary>
+    /// <summary>Deletes a row, unless another writer has changed it since it was read.</summary>
     public Task DeleteAsync(ReplicaRow<T> read, CancellationToken cancellation = default) =>
         _replica.WriteAsync([Delete(read)], cancellation);
 
-    /// <summary>What <see cref="InsertAsync"/> does, as a part of a write.</summary>
+    /// <summary>Creates the change that <see cref="InsertAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Insert(string key, T value) => new(Name, ReplicaChange.Checked(key), null, JsonOf(value));
 
-    /// <summary>What <see cref="PatchAsync"/> does, as a part of a write.</summary>
+    /// <summary>Creates the change that <see cref="PatchAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Patch(ReplicaRow<T> read, T value)
     {
-        // The base passes through the app's type, so what that drops or spells otherwise is no change. It is read
-        // anew, because the app may have changed the object that it was given.
+        // Round-trip the base through the app's type, so that columns it drops or formats differently don't count as
+        // changes. Deserialize again, because the app may have mutated the object it was given.
         var stored = Own(read).Json;
         var (before, after) = (new RowJson(JsonOf(ValueOf(stored))), new RowJson(JsonOf(value)));
         var changed = before.Differences(after);
@@ -100,7 +102,7 @@ public sealed class ReplicaTable<T>
         };
     }
 
-    /// <summary>What <see cref="DeleteAsync"/> does, as a part of a write.</summary>
+    /// <summary>Creates the change that <see cref="DeleteAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Delete(ReplicaRow<T> read) =>
         new(Name, Own(read).Key, read.Json, null) { Earlier = read.Written };
 

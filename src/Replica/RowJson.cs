@@ -5,7 +5,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Replica;
 
-/// <summary>The columns of a row in their order, each value with the bytes that it was written in.</summary>
+/// <summary>A row's columns in order, each with the exact JSON bytes of its value.</summary>
 internal sealed class RowJson
 {
     private static readonly JsonDocumentOptions _reading = new() { MaxDepth = 1024 };
@@ -27,7 +27,7 @@ internal sealed class RowJson
 
     public IEnumerable<string> Names => _columns.Keys;
 
-    /// <summary>A column's value as JSON; null stands for a column that is not there.</summary>
+    /// <summary>A column's value as JSON; null if the column is absent.</summary>
     public byte[]? this[string name]
     {
         get => _columns.GetValueOrDefault(name);
@@ -63,7 +63,7 @@ internal sealed class RowJson
     public List<string> Differences(RowJson other) => [.. Names.Union(other.Names, StringComparer.Ordinal)
         .Where(name => !this[name].AsSpan().SequenceEqual(other[name]))];
 
-    /// <summary>Takes some columns from another row, and drops those of them that the other lacks.</summary>
+    /// <summary>Copies some columns from another row, and removes those of them that the other row lacks.</summary>
     public RowJson Take(IEnumerable<string> names, RowJson from)
     {
         foreach (var name in names)

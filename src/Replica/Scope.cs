@@ -9,7 +9,7 @@ internal sealed record Scope(string Table, string Prefix)
     public string Name => $"{Table}/{Prefix}";
 
     /// <summary>Reads the scopes that an app asks for, and leaves out those that another one covers.</summary>
-    /// <exception cref="ArgumentException">One is no scope, or there are too many.</exception>
+    /// <exception cref="ArgumentException">A scope is invalid, or there are too many.</exception>
     public static List<Scope> ReadAll(IReadOnlyList<string> scopes)
     {
         ArgumentNullException.ThrowIfNull(scopes);
@@ -19,7 +19,7 @@ internal sealed record Scope(string Table, string Prefix)
             : throw new ArgumentException($"A replica has at most {Most} scopes.", nameof(scopes));
     }
 
-    /// <summary>Refuses a name that no table with rows of JSON can have.</summary>
+    /// <summary>Rejects a name that no table with rows of JSON can have.</summary>
     public static string CheckedTable(string table)
     {
         ArgumentNullException.ThrowIfNull(table);

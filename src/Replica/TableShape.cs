@@ -2,20 +2,20 @@ using System.Text.Json;
 
 namespace RaftCluster.Replica;
 
-/// <summary>A table's columns, by which the device shows rows as the cluster's reads do.</summary>
+/// <summary>A table's columns, which the device uses to present rows as the cluster's reads do.</summary>
 internal sealed class TableShape
 {
-    /// <summary>Stands for the columns of a table that is not there.</summary>
+    /// <summary>Represents the columns of a table that does not exist.</summary>
     public const string Absent = "absent";
 
-    /// <summary>Stands for the columns of a table whose rows are any JSON objects.</summary>
+    /// <summary>Represents the columns of a table whose rows are any JSON objects.</summary>
     public const string Free = "free";
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
     private readonly OrderedDictionary<string, Column>? _columns;
 
-    /// <summary>Reads the <c>columns</c> of a definition, or one of the two words.</summary>
+    /// <summary>Parses the <c>columns</c> of a definition, or <see cref="Absent"/> or <see cref="Free"/>.</summary>
     public TableShape(string text)
     {
         Text = text;
@@ -50,7 +50,7 @@ internal sealed class TableShape
             return Free;
         }
 
-        // The revision is a member of the first column, where release 0.3.0 passes over it.
+        // Store the revision as a property of the first column, where release 0.3.0 ignores it.
         var text = columns.GetRawText();
         return revision is not null && text.StartsWith("[{", StringComparison.Ordinal)
             ? FormattableString.Invariant($"[{{\"definedAt\":{revision},{text[2..]}")
@@ -60,9 +60,12 @@ internal sealed class TableShape
     /// <summary>Whether the cluster merges a column's changes, and does not compare its values.</summary>
     public bool IsMerged(string column) => _columns?.GetValueOrDefault(column)?.IsMerged == true;
 
-    /// <summary>Shows a row of the feed, in which older nodes send rows as they are stored.</summary>
+    /// <summary>Fits a row from the feed to the current columns. Older nodes send rows as they are stored.</summary>
     /// <param name="stored">The row.</param>
-    /// <param name="shown">Finds the row that was shown so far. It has what older rows show in younger columns.</param>
+    /// <param name="shown">
+    /// Finds the device's current version of the row, which supplies the values of columns that were added after the
+    /// row was written.
+    /// </param>
     /// <param name="isStrange">Whether the row suggests that the definition has changed.</param>
     public byte[] Show(byte[] stored, Func<byte[]?> shown, out bool isStrange)
     {
@@ -88,7 +91,9 @@ internal sealed class TableShape
         return shaped.ToBytes();
     }
 
-    /// <summary>Gives a row that only this device has the constant defaults that the cluster will give it.</summary>
+    /// <summary>
+    /// Fills in the constant defaults that the cluster will apply to a row that exists only on this device.
+    /// </summary>
     public byte[] WithDefaults(byte[] value)
     {
         if (_columns is null)

@@ -1,15 +1,16 @@
 namespace RaftCluster.Replica;
 
 /// <summary>
-/// What the app has written with one <see cref="ReplicaRow{T}"/> as its base. A further write from that row goes on
-/// from these values: it neither conflicts with the app's own write, nor adds to a sum again. Used in the store's turn.
+/// The columns that the app has written with one <see cref="ReplicaRow{T}"/> as the base. A further write from the same
+/// row is rebased on these values, so it neither conflicts with the app's own write nor adds to a sum again. Use only
+/// under the store's lock.
 /// </summary>
 internal sealed class WrittenColumns
 {
     private readonly HashSet<string> _names = new(StringComparer.Ordinal);
     private readonly RowJson _values = new(null);
 
-    /// <summary>A change as it would be if the row had been read again.</summary>
+    /// <summary>Rewrites a change as if the row had been read again.</summary>
     public ReplicaChange Rebase(ReplicaChange change, TableShape? shape)
     {
         if (_names.Count == 0)
@@ -32,7 +33,7 @@ internal sealed class WrittenColumns
         return new ReplicaChange(change.Table, change.Key, rebased, seen.Take(changed, value).ToBytes());
     }
 
-    /// <summary>A change from the row is stored.</summary>
+    /// <summary>Records a change that was stored with this row as its base.</summary>
     public void Add(ReplicaChange change)
     {
         if (change.Value is not null)

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Brings files to disk, and reports when that fails. The runtime's own calls return normally on Unix when fsync has
-/// failed, so a lint forbids them.
+/// Syncs files to disk and reports failures. On Unix the runtime's own flush methods return normally after a failed
+/// fsync, so a lint rule forbids them.
 /// </summary>
 internal static partial class FileSync
 {
@@ -14,9 +14,9 @@ internal static partial class FileSync
     // On macOS fsync leaves the data in the drive's cache.
     private const int FullSync = 51;
 
-    /// <summary>Brings a file or a folder to disk.</summary>
+    /// <summary>Syncs a file or a folder to disk.</summary>
     /// <param name="file">The open file.</param>
-    /// <param name="name">Names it in the exception.</param>
+    /// <param name="name">The file's name, for the exception message.</param>
     /// <exception cref="IOException">The disk failed. On Unix, <c>HResult</c> is the errno.</exception>
     public static void Sync(SafeFileHandle file, string name)
     {
@@ -27,9 +27,9 @@ internal static partial class FileSync
         }
     }
 
-    /// <summary>Brings a file to disk.</summary>
+    /// <summary>Syncs a file to disk.</summary>
     /// <param name="file">The open file.</param>
-    /// <param name="dataOnly">Whether metadata that no read needs, such as the time of the change, may wait.</param>
+    /// <param name="dataOnly">Whether to skip metadata that reads do not need, such as the modification time.</param>
     /// <returns>The errno, or 0. Windows throws an <see cref="IOException"/> instead.</returns>
     public static int TrySync(SafeFileHandle file, bool dataOnly)
     {

@@ -4,23 +4,25 @@ using System.Globalization;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Times and sizes as people write them: <c>500ms</c>, <c>5 min</c>, <c>1h30m</c>, <c>7d</c>; <c>4096</c>, <c>64KiB</c>, <c>1.5 GiB</c>,
-/// <c>64mb</c>. This source is compiled into the node and raftctl.
+/// Parses durations and sizes as people write them: <c>500ms</c>, <c>5 min</c>, <c>1h30m</c>, <c>7d</c>; <c>4096</c>,
+/// <c>64KiB</c>, <c>1.5 GiB</c>, <c>64mb</c>. This source is compiled into the node and raftctl.
 /// </summary>
 internal static class Measures
 {
-    /// <summary>What is said of a time that can't be read.</summary>
+    /// <summary>The expected form of a duration, for error messages.</summary>
     public const string TimeForm = "a number and a unit: 500ms, 5s, 2m, 1h or 7d";
 
-    /// <summary>What is said of a size that can't be read.</summary>
+    /// <summary>The expected form of a size, for error messages.</summary>
     public const string SizeForm = "a number of bytes, or one with a unit: 4096, 64KiB, 1MiB";
 
-    /// <summary>What is said of a date and time that can't be read.</summary>
+    /// <summary>The expected form of a timestamp, for error messages.</summary>
     public const string MomentForm = "a date and time with its zone, as 2030-01-31T18:00:00Z";
 
     private static readonly SearchValues<char> _digits = SearchValues.Create("0123456789.");
 
-    /// <summary>Reads a date and time of RFC 3339. One without a zone is none, since nodes differ in theirs.</summary>
+    /// <summary>
+    /// Parses an RFC 3339 timestamp. The time zone is required, because nodes may be in different zones.
+    /// </summary>
     /// <param name="text">What was written.</param>
     /// <param name="moment">The moment.</param>
     public static bool TryReadMoment(string text, out DateTimeOffset moment) => DateTimeOffset.TryParseExact(
@@ -30,7 +32,7 @@ internal static class Measures
         DateTimeStyles.None,
         out moment);
 
-    /// <summary>Reads a time. A number alone is none, since nobody can tell its unit.</summary>
+    /// <summary>Parses a duration. The unit is required.</summary>
     /// <param name="text">What was written.</param>
     /// <param name="time">The time, to the tick.</param>
     public static bool TryReadTime(ReadOnlySpan<char> text, out TimeSpan time)
@@ -57,9 +59,12 @@ internal static class Measures
         return true;
     }
 
-    /// <summary>Reads a size. <c>K</c>, <c>M</c> and <c>G</c> alone are of 1024, as the system's own tools have them, and <c>KB</c>, <c>MB</c> and <c>GB</c> of 1000.</summary>
+    /// <summary>
+    /// Parses a size. <c>K</c>, <c>M</c> and <c>G</c> are powers of 1024, as in Unix tools; <c>KB</c>, <c>MB</c> and
+    /// <c>GB</c> are powers of 1000.
+    /// </summary>
     /// <param name="text">What was written.</param>
-    /// <param name="bytes">The bytes; part of one is left out.</param>
+    /// <param name="bytes">The size, rounded down to whole bytes.</param>
     public static bool TryReadSize(ReadOnlySpan<char> text, out long bytes)
     {
         bytes = 0;
@@ -74,7 +79,7 @@ internal static class Measures
         return true;
     }
 
-    /// <summary>A time for people, in its largest units: <c>24d 20h</c>.</summary>
+    /// <summary>Formats a duration in its two largest units, such as <c>24d 20h</c>.</summary>
     public static string Show(TimeSpan time)
     {
         (string Name, long Ticks)[] units =
@@ -95,7 +100,7 @@ internal static class Measures
         return parts.Count == 0 ? "0ms" : string.Join(' ', parts.Take(2));
     }
 
-    /// <summary>Takes a number and the letters behind it.</summary>
+    /// <summary>Consumes a number and the unit that follows it.</summary>
     private static bool TryTake(ref ReadOnlySpan<char> text, out decimal number, out ReadOnlySpan<char> word)
     {
         var digits = text.IndexOfAnyExcept(_digits);

@@ -1,14 +1,17 @@
 namespace RaftCluster.Shared;
 
-/// <summary>Folders with all rows in them, which are nobody else's business. This source is compiled into the node and raftctl.</summary>
+/// <summary>
+/// Sets the permissions of folders that contain all rows, so that other users can't read them. This source is compiled
+/// into the node and raftctl.
+/// </summary>
 internal static class OwnFolder
 {
     private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
     private const UnixFileMode Others = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
 
-    /// <summary>Makes a folder that its owner alone may enter. One that is there stays as it is.</summary>
-    /// <exception cref="IOException">It can't be made.</exception>
-    /// <exception cref="UnauthorizedAccessException">It may not be made.</exception>
+    /// <summary>Creates a folder that only its owner may enter. An existing folder is left unchanged.</summary>
+    /// <exception cref="IOException">The folder can't be created.</exception>
+    /// <exception cref="UnauthorizedAccessException">The user may not create the folder.</exception>
     public static void Make(string path)
     {
         if (!Directory.Exists(path))
@@ -18,11 +21,14 @@ internal static class OwnFolder
         }
     }
 
-    /// <summary>Leaves a new folder to its owner.</summary>
+    /// <summary>Restricts a new folder to its owner.</summary>
     public static void Keep(string path) => Close(path, Owner);
 
-    /// <summary>Takes a folder that was there from others. Its group stays: somebody may have given it to one.</summary>
-    /// <returns>Whether others can still enter it, since it is another user's.</returns>
+    /// <summary>
+    /// Removes the permissions of other users from an existing folder. Group permissions stay, because they may have
+    /// been granted on purpose.
+    /// </summary>
+    /// <returns>True if other users can still enter the folder, because it belongs to another user.</returns>
     public static bool StaysOpen(string path)
     {
         if (OperatingSystem.IsWindows() || (File.GetUnixFileMode(path) & Others) == 0)

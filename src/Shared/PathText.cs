@@ -4,8 +4,9 @@ using System.Globalization;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Finds what somebody did not mean as part of a path: a quotation mark, a <c>~</c> or a variable that no shell replaced, a carriage return, a
-/// comment. Nothing is taken off, since such a folder may have been made already. This source is compiled into the node and raftctl.
+/// Detects characters that were probably not meant as part of a path: a quotation mark, an unexpanded <c>~</c> or
+/// variable, a carriage return, a comment. The path is never corrected, because a folder with that name may already
+/// exist. This source is compiled into the node and raftctl.
 /// </summary>
 internal static class PathText
 {
@@ -13,9 +14,9 @@ internal static class PathText
 
     private static readonly SearchValues<char> _quotes = SearchValues.Create("\"“”„«»");
 
-    /// <summary>What is wrong with a path that is to be made.</summary>
-    /// <param name="path">As it was written.</param>
-    /// <returns>The character, and what to write; null when it is an ordinary path.</returns>
+    /// <summary>Checks a path that is about to be created.</summary>
+    /// <param name="path">The path as the user wrote it.</param>
+    /// <returns>A message that names the mistake and its fix; null for an ordinary path.</returns>
     public static string? Doubt(string path)
     {
         foreach (var letter in path)
@@ -47,7 +48,7 @@ internal static class PathText
         };
     }
 
-    /// <summary>A path as a message can show it: with <c>\r</c> for a carriage return.</summary>
+    /// <summary>Escapes invisible characters for a message, such as <c>\r</c> for a carriage return.</summary>
     public static string Show(string path) => string.Concat(path.Select(letter => letter switch
     {
         '\r' => "\\r",
@@ -67,7 +68,10 @@ internal static class PathText
 
     private static string Outer(char quote) => $"has a quotation mark around it, {quote}, which would be part of the name: write it without";
 
-    /// <summary><c>./data # the big disk</c>. A folder that is called <c>disk #1</c> is there already when something is to be made in it.</summary>
+    /// <summary>
+    /// Detects a trailing comment, as in <c>./data # the big disk</c>. An existing parent folder with a name like
+    /// <c>disk #1</c> is accepted.
+    /// </summary>
     private static string? Comment(string path) =>
         path.IndexOf(" #", StringComparison.Ordinal) is var at and >= 0
         && (path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], at) is var end && (end < 0 || !Directory.Exists(path[..end])))

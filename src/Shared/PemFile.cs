@@ -5,11 +5,12 @@ using System.Text;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// The certificates of a PEM file, each of them: .NET passes over one that has no line of its own, or a byte-order mark before it, as files
-/// have that were put together of others. This source is compiled into the node, the client and raftctl.
+/// Reads every certificate of a PEM file. .NET's own reader skips a certificate that does not start on a new line or
+/// that follows a byte-order mark, which happens in concatenated files. This source is compiled into the node, the
+/// client and raftctl.
 /// </summary>
-/// <param name="Certificates">Those that can be read, in the file's order.</param>
-/// <param name="Unreadable">Why each of the others can't be, with its place; none when all can.</param>
+/// <param name="Certificates">The readable certificates, in file order.</param>
+/// <param name="Unreadable">One message, with the line number, for each unreadable certificate.</param>
 internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnlyList<string> Unreadable)
 {
     private const string Begin = "-----BEGIN ";
@@ -53,10 +54,13 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         return new PemFile(read, unreadable);
     }
 
-    /// <summary>A PEM file's text as .NET's own methods want it: each part begins on a line of its own.</summary>
+    /// <summary>Normalizes a PEM file for .NET's own methods: each block starts on a new line.</summary>
     public static string TextOf(ReadOnlySpan<byte> content) => AsciiOf(content).Replace(Begin, '\n' + Begin, StringComparison.Ordinal);
 
-    /// <summary>PEM is ASCII, so whatever else an encoding has put into it is left out.</summary>
+    /// <summary>
+    /// Drops all non-ASCII and NUL bytes, which only the file's encoding can have added, and blanks commented-out BEGIN
+    /// lines.
+    /// </summary>
     private static string AsciiOf(ReadOnlySpan<byte> content)
     {
         var text = new StringBuilder(content.Length);
@@ -71,7 +75,7 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         return string.Join('\n', text.ToString().Split('\n').Select(static line => IsCommentedOut(line) ? "" : line));
     }
 
-    /// <summary>A certificate with <c>#</c> before its first line is withdrawn, as it is for OpenSSL.</summary>
+    /// <summary>A certificate with <c>#</c> before its first line is ignored, as it is for OpenSSL.</summary>
     private static bool IsCommentedOut(string line) =>
         line.TrimStart().StartsWith('#') && line.TrimStart('#', ' ', '\t').StartsWith(Begin, StringComparison.Ordinal);
 
@@ -83,7 +87,7 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         }
         catch (CryptographicException)
         {
-            // Something else that begins so: the file holds no certificate.
+            // The file only starts like DER, and contains no certificate.
         }
     }
 

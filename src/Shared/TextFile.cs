@@ -4,15 +4,18 @@ using System.Text;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Text as people's programs save it: with or without a byte-order mark, in UTF-8 or, as Windows does, in UTF-16. This source is compiled
-/// into the node, the client and raftctl.
+/// Reads short text files as editors save them: in UTF-8 or UTF-16, with or without a byte-order mark. This source is
+/// compiled into the node, the client and raftctl.
 /// </summary>
 internal static class TextFile
 {
-    /// <summary>Far more than any options, tokens or certificates take. A backup or a device that is named by mistake must not fill the memory.</summary>
+    /// <summary>
+    /// Far more than options, tokens or certificates need. The limit keeps a backup or a device that is named by
+    /// mistake from filling the memory.
+    /// </summary>
     private const int MostBytes = 16 << 20;
 
-    /// <summary>A file as it is, byte by byte.</summary>
+    /// <summary>Reads the raw bytes of a file.</summary>
     /// <exception cref="IOException">It can't be read, is a folder, or is too long.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
     public static byte[] ReadBytes(string path)
@@ -39,14 +42,16 @@ internal static class TextFile
         }
     }
 
-    /// <summary>The text of a file. What is no text becomes U+FFFD.</summary>
+    /// <summary>Reads a file as text. Invalid bytes become U+FFFD.</summary>
     /// <inheritdoc cref="ReadBytes"/>
     public static string Read(string path) => Decode(ReadBytes(path));
 
-    /// <summary>The text of what was read. What is no text becomes U+FFFD.</summary>
+    /// <summary>Decodes a file's content. Invalid bytes become U+FFFD.</summary>
     public static string Decode(ReadOnlyMemory<byte> content) => Encoding.UTF8.GetString(Utf8(content).Span);
 
-    /// <summary>What was read as UTF-8 without a mark, for parsers that want that. Other UTF-8 than that stays the memory it is in.</summary>
+    /// <summary>
+    /// Converts content to UTF-8 without a byte-order mark. Content that is already UTF-8 is not copied.
+    /// </summary>
     public static ReadOnlyMemory<byte> Utf8(ReadOnlyMemory<byte> content)
     {
         var (encoding, mark) = EncodingOf(content.Span);
@@ -54,8 +59,8 @@ internal static class TextFile
         return encoding is null ? content : Encoding.Convert(encoding, Encoding.UTF8, content.ToArray());
     }
 
-    /// <summary>Why UTF-8 is none, with the place.</summary>
-    /// <returns>Null when it is: <c>is not UTF-8: byte 155, in line 3</c>.</returns>
+    /// <summary>Checks that the bytes are valid UTF-8.</summary>
+    /// <returns>Null if they are; otherwise a message such as <c>is not UTF-8: byte 155, in line 3</c>.</returns>
     public static string? Fault(ReadOnlySpan<byte> utf8)
     {
         if (FirstInvalid(utf8) is not { } at)
@@ -83,15 +88,15 @@ internal static class TextFile
         return at;
     }
 
-    /// <summary>How text is written, as its first bytes tell.</summary>
-    /// <returns>Null for UTF-8, and how long the mark is.</returns>
+    /// <summary>Detects the encoding from the first bytes.</summary>
+    /// <returns>The encoding (null for UTF-8) and the length of the byte-order mark.</returns>
     public static (Encoding? Encoding, int Mark) EncodingOf(ReadOnlySpan<byte> content) => content switch
     {
         [0xEF, 0xBB, 0xBF, ..] => (null, 3),
         [0xFF, 0xFE, 0, 0, ..] => (Encoding.UTF32, 4),
         [0xFF, 0xFE, ..] => (Encoding.Unicode, 2),
         [0xFE, 0xFF, ..] => (Encoding.BigEndianUnicode, 2),
-        // What we read begins with ASCII, and none of it has a NUL.
+        // UTF-16 without a mark: our files start with ASCII and contain no NUL.
         [not 0, 0, ..] => (Encoding.Unicode, 0),
         [0, not 0, ..] => (Encoding.BigEndianUnicode, 0),
         _ => (null, 0),

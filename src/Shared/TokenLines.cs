@@ -1,9 +1,9 @@
 namespace RaftCluster.Shared;
 
-/// <summary>The lines of a file of tokens. This source is compiled into the node, the client and raftctl.</summary>
+/// <summary>Splits a token file into lines. This source is compiled into the node, the client and raftctl.</summary>
 internal static class TokenLines
 {
-    /// <summary>Each line that states something, with its number, and without a comment at its end.</summary>
+    /// <summary>Returns each line that has content, with its line number and without a trailing comment.</summary>
     /// <remarks>
     /// A comment begins with <c>#</c>, at the start of a line or after a space. Lines that other formats take for
     /// comments or headings count as comments too.
@@ -11,12 +11,12 @@ internal static class TokenLines
     public static IEnumerable<(int Number, string Text)> Of(string file)
     {
         var number = 0;
-        // Files that were put together of others have a byte-order mark in the middle.
+        // Concatenated files can have a byte-order mark in the middle.
         foreach (var line in file.Replace("\uFEFF", "", StringComparison.Ordinal).ReplaceLineEndings("\n").Split('\n'))
         {
             number++;
             var text = line.Trim().Split([" #", "\t#"], StringSplitOptions.TrimEntries)[0];
-            // A ruler such as ------ could be guessed.
+            // A separator line such as ------ must not become a token, because it could be guessed.
             if (!IsComment(text) && text.Any(char.IsLetterOrDigit))
             {
                 yield return (number, text);
@@ -28,7 +28,7 @@ internal static class TokenLines
     {
         ['#' or ';', ..] or ['[', .., ']'] or ['/', '*', ..] or ['<', '!', '-', '-', ..] => true,
 
-        // 32 random bytes in base64 may begin so, and have 43 characters before their padding.
+        // A token of 32 random bytes in base64 can start like this. It has 43 characters before the padding.
         ['/', '/', ..] or ['-', '-', ..] => line.TrimEnd('=').Length != 43,
         _ => false,
     };

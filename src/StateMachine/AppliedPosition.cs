@@ -1,6 +1,8 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>How far a store has come. Stored with the rows in the same atomic batch, so it is never ahead or behind.</summary>
+/// <summary>
+/// How far a store has applied the log. It is written in the same atomic batch as the rows, so the two always match.
+/// </summary>
 /// <param name="Index">The index of the last log entry applied; 0 for none.</param>
 /// <param name="Term">That entry's term.</param>
 /// <param name="Revision">The number of transactions that changed something.</param>

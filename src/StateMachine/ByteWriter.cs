@@ -3,13 +3,14 @@ using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Writes numbers, bytes and texts one after the other into memory that grows.</summary>
+/// <summary>Writes numbers, bytes and strings in sequence to a growing buffer.</summary>
 internal sealed class ByteWriter
 {
-    // UTF-16 that is no text must not be replaced in silence: two names could become one.
+    // Invalid UTF-16 must throw instead of being replaced: otherwise two different names could get the same bytes.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    // The memory of a writer that has ended is the next one's on that thread: grown step by step, a long text takes twice its length in garbage.
+    // A finished writer leaves its buffer to the next writer on the same thread. Growing a new buffer step by step
+    // would allocate twice its length in garbage.
     private const int LongestKept = 1 << 20;
 
     [ThreadStatic]
@@ -70,7 +71,7 @@ internal sealed class ByteWriter
         _buffer.Advance(1 + length);
     }
 
-    /// <summary>Ends the writing: nothing can be written afterwards.</summary>
+    /// <summary>Finishes writing. The writer can't be used afterwards.</summary>
     /// <returns>What was written, exactly sized.</returns>
     public byte[] End()
     {

@@ -4,12 +4,15 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Keys and names, which are text more often than not.</summary>
+/// <summary>Formats keys and names, which are arbitrary bytes but usually text.</summary>
 public static class BytesText
 {
     private static readonly UTF8Encoding _strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <summary>As text when it is text, otherwise in base 64 under a name that says so.</summary>
+    /// <summary>
+    /// Writes the bytes as a JSON string if they are UTF-8. Otherwise writes them in base64, and appends <c>64</c> to
+    /// the property name.
+    /// </summary>
     public static void Write(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
     {
         if (Text(bytes) is { } text)
@@ -22,7 +25,7 @@ public static class BytesText
         }
     }
 
-    /// <summary>For a terminal: nothing that could move its cursor.</summary>
+    /// <summary>Formats bytes for a terminal, escaping anything that could move the cursor.</summary>
     public static string Show(ReadOnlySpan<byte> bytes) =>
         Text(bytes) is { } text ? Show(text) : $"0x{Convert.ToHexStringLower(bytes)}";
 

@@ -4,25 +4,25 @@ using System.IO.Hashing;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What one transaction changes, gathered as the record that the change log keeps, while the state hash runs over
-/// it. Used again and again by one thread.
+/// Builds the change log record of one transaction, and computes the new state hash along the way. One thread reuses
+/// it for every transaction.
 /// <code>
 /// record = format:u8 (1), term:i64, index:i64, time:i64, count:u32, change × count
 /// change = operation:u8, table length:u8, table, key length:u16, key, previous revision:i64 (0 for none)
 ///        | 4 (in format 2), table length:u8, table, start length:u16, start, end length:u16, end, rows:i64, bytes:i64
-/// Of a key or bound that is longer than 65,534 bytes, the length is that number plus 1, and length:u32 follows.
+/// For a key or bound of more than 65,534 bytes, the length is 65,535 and the real length:u32 follows.
 /// hash   = XxHash128 of: hash before:16 bytes (big-endian), revision:i64, time:i64,
-///          and each change, a written row's followed by content type length:u8, content type, value length:u32, value,
-///          and that of a row on a lease by 0xF0, lease:i64
+///          and each change; a write is followed by content type length:u8, content type, value length:u32, value,
+///          and, if the row is on a lease, by 0xF0, lease:i64
 /// </code>
-/// All other numbers are little-endian. The hash leaves out term and index, which say how the change came, not what
-/// the rows are.
+/// All other numbers are little-endian. The hash leaves out term and index, because they describe the log entry and
+/// not the rows.
 /// </summary>
 internal sealed class ChangeList
 {
     public const byte Format = 1;
 
-    /// <summary>That of records in which rows are removed together, or that have no change.</summary>
+    /// <summary>The format of records that remove a whole range, or that have no change.</summary>
     public const byte FormatOfClearings = 2;
 
     public const int HeaderLength = 1 + 8 + 8 + 8 + 4;
@@ -80,7 +80,7 @@ internal sealed class ChangeList
         _hash.Append(value);
         if (lease > 0)
         {
-            // No operation has this number, so what follows is no change.
+            // No change operation has this number, so the lease can't be mistaken for the next change.
             Span<byte> onLease = stackalloc byte[1 + 8];
             onLease[0] = OnLease;
             BinaryPrimitives.WriteInt64LittleEndian(onLease[1..], lease);
@@ -91,7 +91,7 @@ internal sealed class ChangeList
     public void Deleted(in RowMetadata before, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
         Add(ChangeOperation.Delete, table, key, before.Revision);
 
-    /// <summary>All rows of a range are removed together.</summary>
+    /// <summary>Records that all rows of a range were removed at once.</summary>
     public void Cleared(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
     {
         var change = Take(
@@ -110,7 +110,7 @@ internal sealed class ChangeList
         _record[0] = FormatOfClearings;
     }
 
-    /// <summary>The revision is there for its number alone: nothing is changed.</summary>
+    /// <summary>Marks a revision that may change no row, because it only raises the revision number.</summary>
     public void Raised() => _record[0] = FormatOfClearings;
 
     /// <summary>Ends the transaction.</summary>

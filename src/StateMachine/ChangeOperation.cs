@@ -13,8 +13,8 @@ public enum ChangeOperation : byte
     Delete = 3,
 
     /// <summary>
-    /// All rows of a range were removed together. Who walks the change log sees each of them as a <see cref="Delete"/>, unless
-    /// <see cref="IChangeWalk.ShowsRanges"/> is set.
+    /// All rows of a range were removed at once. A reader of the change log sees a <see cref="Delete"/> for each row,
+    /// unless <see cref="IChangeWalk.ShowsRanges"/> is set.
     /// </summary>
     Clear = 4,
 }

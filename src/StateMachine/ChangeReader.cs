@@ -1,12 +1,12 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Reads what <see cref="ChangeList"/> wrote.</summary>
+/// <summary>Reads one record of the change log, as written by <see cref="ChangeList"/>.</summary>
 internal ref struct ChangeReader
 {
     private readonly ReadOnlySpan<byte> _record;
     private SpanReader _reader;
 
-    /// <summary>Begins with a record's first change.</summary>
+    /// <summary>Reads the record's header, and stops before the first change.</summary>
     public ChangeReader(ReadOnlySpan<byte> record)
     {
         _record = record;
@@ -38,22 +38,25 @@ internal ref struct ChangeReader
 
     public ReadOnlySpan<byte> Key { get; private set; }
 
-    /// <summary>The revision of the version before; 0 for none.</summary>
+    /// <summary>The revision of the row's previous version; 0 for none.</summary>
     public long Previous { get; private set; }
 
-    /// <summary>Of a <see cref="ChangeOperation.Clear"/>, whose first key is <see cref="Key"/>, the first key that stayed; empty for no bound.</summary>
+    /// <summary>
+    /// For a <see cref="ChangeOperation.Clear"/>, the exclusive end of the range that starts at <see cref="Key"/>;
+    /// empty for no bound.
+    /// </summary>
     public ReadOnlySpan<byte> End { get; private set; }
 
-    /// <summary>How much that removed.</summary>
+    /// <summary>For a <see cref="ChangeOperation.Clear"/>, the rows and bytes removed.</summary>
     public TableSize Size { get; private set; }
 
-    /// <summary>Where the next change begins; the record's length behind the last.</summary>
+    /// <summary>The offset of the next change; after the last change, the record's length.</summary>
     public readonly int Offset => _reader.Offset;
 
-    /// <summary>Goes on at a place that <see cref="Offset"/> named.</summary>
+    /// <summary>Continues at an earlier value of <see cref="Offset"/>.</summary>
     public void GoTo(int offset) => _reader = _reader.At(offset);
 
-    /// <summary>Reads the next change; false behind the last.</summary>
+    /// <summary>Reads the next change; returns false at the end.</summary>
     public bool Next()
     {
         if (_reader.AtEnd)

@@ -1,10 +1,12 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>What a <see cref="Comparison"/> says of an order.</summary>
+/// <summary>Evaluates a <see cref="Comparison"/>.</summary>
 public static class Comparisons
 {
-    /// <summary>Whether it holds.</summary>
-    /// <param name="order">Below 0 when what is found is less than what is named, 0 when they are equal.</param>
+    /// <summary>Whether the result of comparing two values satisfies the comparison.</summary>
+    /// <param name="order">
+    /// Negative if the actual value is less than the operand, 0 if they are equal, otherwise positive.
+    /// </param>
     /// <param name="comparison">The comparison.</param>
     public static bool Holds(int order, Comparison comparison) => comparison switch
     {

@@ -2,16 +2,16 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>What a <see cref="Condition"/> looks at.</summary>
+/// <summary>The property of a row that a <see cref="Condition"/> tests.</summary>
 public enum ConditionSubject : byte
 {
     /// <summary>The revision of the row's last change; 0 when there is no row.</summary>
     Revision = 1,
 
-    /// <summary>How often the row was written since it was made; 0 when there is no row.</summary>
+    /// <summary>How often the row was written since it was created; 0 when there is no row.</summary>
     Version = 2,
 
-    /// <summary>The revision that made the row; 0 when there is no row.</summary>
+    /// <summary>The revision that created the row; 0 when there is no row.</summary>
     Created = 3,
 
     /// <summary>The value's bytes, compared byte by byte; without a row nothing but <see cref="Comparison.NotEqual"/> holds.</summary>
@@ -21,24 +21,26 @@ public enum ConditionSubject : byte
     Exists = 5,
 
     /// <summary>
-    /// A member of the row's JSON object; null when the row, the object or the member is missing. Numbers are compared
-    /// exactly, strings by their UTF-8 bytes, false is less than true; what is of different types, and arrays, objects
-    /// and nulls, are equal or not and have no order.
+    /// A member of the row's JSON object; null when the row, the object or the member is missing. Numbers compare
+    /// exactly, strings by their UTF-8 bytes, and false is less than true. Arrays, objects, nulls and values of
+    /// different types have no order, and can only be tested for equality.
     /// </summary>
     Column = 6,
 
-    /// <summary>Whether the row's revision is one of several; without a row it is none of them. Only (not) equal.</summary>
+    /// <summary>
+    /// Whether the row's revision is in a list; false when there is no row. Supports only equal and not equal.
+    /// </summary>
     RevisionIn = 7,
 
     /// <summary>
-    /// As <see cref="Column"/>, but a member that the row's object lacks counts as <see cref="Condition.Missing"/>: what
-    /// readers are shown of rows that are older than the column.
+    /// Like <see cref="Column"/>, but a missing member counts as <see cref="Condition.Missing"/>. That is the value
+    /// which readers see in rows that are older than the column.
     /// </summary>
     ColumnOr = 8,
 
     /// <summary>
-    /// The value as a decimal number, compared exactly. Without a row it is 0, as it is for <see cref="Operation.Add"/>; a value
-    /// that is no number is unequal to all, and has no order.
+    /// The value as a decimal number, compared exactly. Without a row it is 0, as it is for
+    /// <see cref="Operation.Add"/>; a value that is not a number equals nothing, and has no order.
     /// </summary>
     Amount = 9,
 
@@ -46,7 +48,7 @@ public enum ConditionSubject : byte
     Lease = 10,
 }
 
-/// <summary>How a <see cref="Condition"/> compares what it finds with what it names.</summary>
+/// <summary>How a <see cref="Condition"/> compares the actual value with its operand.</summary>
 public enum Comparison : byte
 {
     /// <summary>They are equal.</summary>
@@ -55,23 +57,23 @@ public enum Comparison : byte
     /// <summary>They are not equal.</summary>
     NotEqual = 2,
 
-    /// <summary>What is found is less.</summary>
+    /// <summary>The actual value is less.</summary>
     Less = 3,
 
-    /// <summary>What is found is less or equal.</summary>
+    /// <summary>The actual value is less or equal.</summary>
     LessOrEqual = 4,
 
-    /// <summary>What is found is greater.</summary>
+    /// <summary>The actual value is greater.</summary>
     Greater = 5,
 
-    /// <summary>What is found is greater or equal.</summary>
+    /// <summary>The actual value is greater or equal.</summary>
     GreaterOrEqual = 6,
 }
 
 /// <summary>Something that must be true of one row when a transaction is applied.</summary>
 /// <param name="Table">The table's name.</param>
 /// <param name="Key">1 to 1,024 bytes of UTF-8.</param>
-/// <param name="Subject">What is looked at.</param>
+/// <param name="Subject">The property of the row to test.</param>
 /// <param name="Comparison">How it is compared.</param>
 /// <param name="Operand">
 /// For a value its bytes, for an amount a number as JSON writes it, for a column JSON text, for several revisions 8 bytes each (little-endian); otherwise empty.
@@ -88,8 +90,8 @@ public sealed record Condition(
     string? Column)
 {
     /// <summary>
-    /// When it is about every row of [<see cref="Key"/>, this), the first key that is not meant, empty for no bound; null when it is about
-    /// one row. Without such a row it holds as it does for one that is absent.
+    /// If set, the condition must hold for every row from <see cref="Key"/> up to this exclusive end (empty for no
+    /// bound). An empty range is tested like an absent row. Null for a condition on one row.
     /// </summary>
     public ReadOnlyMemory<byte>? End { get; init; }
 
@@ -120,7 +122,7 @@ public sealed record Condition(
     /// <param name="column">The member's name.</param>
     /// <param name="comparison">How it is compared.</param>
     /// <param name="json">What it is compared with.</param>
-    /// <param name="missing">What a member counts as that the object of a row lacks; empty for null.</param>
+    /// <param name="missing">The value to assume if the row's object lacks the member; empty for null.</param>
     public static Condition OnColumn(
         string table,
         ReadOnlyMemory<byte> key,

@@ -1,10 +1,10 @@
 #if CHAOS
 namespace RaftCluster.StateMachine;
 
-/// <summary>The mutants of documents.</summary>
+/// <summary>The names of deliberate bugs in documents, which chaos builds can enable to test their checks.</summary>
 public static class DocumentMutants
 {
-    /// <summary>Message 102 comes back at once, whatever waits to be stored.</summary>
+    /// <summary>The room responds to message 102 at once, even if updates are not yet stored.</summary>
     public const string SayItIsSavedEarly = "say-saved-early";
 
     /// <summary>A fold removes all rows, whatever the editor's state holds.</summary>

@@ -22,7 +22,8 @@ public static class EntryFormats
     public const byte OfAllCopies = 5;
 
     /// <summary>
-    /// The oldest format whose readers know that the versions of a shared row expire, and what a lost one lost to.
+    /// The oldest format whose readers know that the versions of a shared row expire, and which versions won over a
+    /// lost one.
     /// </summary>
     public const byte OfSharedExpiry = 5;
 
@@ -33,7 +34,7 @@ public static class EntryFormats
     public const byte OfHeldHomes = 5;
 
     /// <summary>
-    /// The oldest format whose readers find the tables that were copied from a site in a row of their own.
+    /// The oldest format whose readers find the tables that were copied from a site in a separate row.
     /// </summary>
     public const byte OfCopiesApart = 5;
 
@@ -55,7 +56,7 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers accept <c>:</c> and <c>@</c> in the names of tokens.</summary>
     public const byte OfTokenNames = 6;
 
-    /// <summary>The oldest format whose readers know a lease that names its maker's token.</summary>
+    /// <summary>The oldest format whose readers know a lease that records the token that created it.</summary>
     public const byte OfLeaseMakers = 6;
 
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
@@ -67,7 +68,7 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that the expiry of a row without a leader can be moved.</summary>
     public const byte OfMovedExpiry = 5;
 
-    /// <summary>The oldest format whose readers take the announcement of a repeated write without a leader.</summary>
+    /// <summary>The oldest format whose readers accept the announcement of a retried write without a leader.</summary>
     public const byte OfAnnouncedRepeats = 6;
 
     /// <summary>

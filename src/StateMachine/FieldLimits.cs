@@ -1,21 +1,23 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>How long the fields of an entry may be.</summary>
+/// <summary>The length limits of the fields of a log entry.</summary>
 public static class FieldLimits
 {
-    /// <summary>The longest table name, in bytes of UTF-8; the shortest has one.</summary>
+    /// <summary>The maximum length of a table name, in bytes of UTF-8. The minimum is 1.</summary>
     public const int MaximumTableLength = 128;
 
-    /// <summary>The longest key of the formats before, in bytes, and the longest name of a lock; the shortest has one.</summary>
+    /// <summary>
+    /// The maximum length in bytes of a lock's name, and of a key in entry formats without long keys. The minimum is 1.
+    /// </summary>
     public const int MaximumKeyLength = 1024;
 
-    /// <summary>The longest key, in bytes: as long as a request of an etcd client may be.</summary>
+    /// <summary>The maximum length in bytes of a long key, which equals the maximum size of an etcd request.</summary>
     public const int LongestKey = 3 << 19;
 
     /// <summary>The longest content type, in bytes of UTF-8.</summary>
     public const int MaximumContentTypeLength = byte.MaxValue;
 
-    /// <summary>The most revisions one precondition may name.</summary>
+    /// <summary>The maximum number of revisions that one precondition may name.</summary>
     public const int MaximumRevisions = byte.MaxValue;
 
     /// <summary>The longest name of a column, in bytes of UTF-8.</summary>
@@ -24,6 +26,8 @@ public static class FieldLimits
     /// <summary>The longest name of a lease's or a lock's owner, in bytes of UTF-8.</summary>
     public const int MaximumOwnerLength = 1024;
 
-    /// <summary>The longest bound of a range: the first one behind the longest key.</summary>
+    /// <summary>
+    /// The maximum length of a range bound. The successor of the longest key is one byte longer than that key.
+    /// </summary>
     internal const int LongestBound = LongestKey + 1;
 }

@@ -1,6 +1,8 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>The fields that operations, conditions and results share, each within its limits.</summary>
+/// <summary>
+/// Reads and writes the fields that operations, conditions and results have in common, and checks their limits.
+/// </summary>
 internal static class Fields
 {
     private const string NameLimit = "a lock's name is within its limits";
@@ -113,6 +115,6 @@ internal static class Fields
         }
     }
 
-    /// <summary>What may be empty is a bound, and may be the first one behind the longest key.</summary>
+    /// <summary>A key that may be empty is a range bound, which may be one byte longer than the longest key.</summary>
     private static int LongestOf(int least) => least == 0 ? FieldLimits.LongestBound : FieldLimits.LongestKey;
 }

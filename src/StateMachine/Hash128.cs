@@ -4,14 +4,15 @@ using System.Globalization;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A hash of 128 bits. The framework's <c>UInt128</c> would do, but no method that touches one, or anything that holds one, is
-/// compiled ahead: every way to a row would be compiled at its first use, in the middle of a start or a hand-over.
+/// A 128-bit hash. It replaces <c>UInt128</c>, because methods that use that type, even indirectly, are not compiled
+/// ahead of time. All code that reaches a row would be JIT-compiled at first use, during startup or a leadership
+/// transfer.
 /// </summary>
 /// <param name="High">The upper half.</param>
 /// <param name="Low">The lower half.</param>
 public readonly record struct Hash128(ulong High, ulong Low)
 {
-    /// <summary>How long it is in bytes.</summary>
+    /// <summary>The length in bytes.</summary>
     public const int Length = 16;
 
     /// <summary>A number as a hash.</summary>
@@ -22,11 +23,13 @@ public readonly record struct Hash128(ulong High, ulong Low)
     /// <summary>A small number as a hash.</summary>
     public static implicit operator Hash128(ulong number) => new(0, number);
 
-    /// <summary>Reads it from <see cref="Length"/> bytes, the highest first: the order in which a hash is written everywhere.</summary>
+    /// <summary>
+    /// Reads a hash from <see cref="Length"/> bytes, big-endian, which is the byte order of hashes in all formats.
+    /// </summary>
     public static Hash128 Read(ReadOnlySpan<byte> bytes) =>
         new(BinaryPrimitives.ReadUInt64BigEndian(bytes), BinaryPrimitives.ReadUInt64BigEndian(bytes[8..]));
 
-    /// <summary>Writes it as <see cref="Read"/> reads it.</summary>
+    /// <summary>Writes the hash big-endian.</summary>
     public void Write(Span<byte> into)
     {
         BinaryPrimitives.WriteUInt64BigEndian(into, High);

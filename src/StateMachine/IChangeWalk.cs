@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A walk through the change log: transaction by transaction, and in each change by change. A transaction is never held
-/// in memory, however many changes it has, and a value is read only when it is asked for. Not for use by two threads at once.
+/// An iterator over the change log: over transactions, and within each over its changes. It never holds a whole
+/// transaction in memory, and reads values only on request. Not thread-safe.
 /// </summary>
 /// <example>
 /// <code>
@@ -14,10 +14,12 @@ namespace RaftCluster.StateMachine;
 /// </example>
 public interface IChangeWalk : IDisposable
 {
-    /// <summary>The rows of the walk's view; null for a walk without one.</summary>
+    /// <summary>The view that is being iterated; null if there is none.</summary>
     IRowReader? Rows => null;
 
-    /// <summary>Where the change begins that <see cref="NextChange"/> moves to: a later walk can go on from there.</summary>
+    /// <summary>
+    /// The position of the change that <see cref="NextChange"/> will move to. A later iterator can resume there.
+    /// </summary>
     ChangePlace Place { get; }
 
     /// <summary>The transaction's revision.</summary>
@@ -29,13 +31,16 @@ public interface IChangeWalk : IDisposable
     /// <summary>The index of its log entry, which may hold further transactions.</summary>
     long Index { get; }
 
-    /// <summary>When a leader took it up, in microseconds since 1970 (UTC).</summary>
+    /// <summary>The leader's timestamp, in microseconds since 1970 (UTC).</summary>
     long Time { get; }
 
     /// <summary>How many changes it has in all; at least 1.</summary>
     long Count { get; }
 
-    /// <summary>How long its record is, in bytes, without the values, or would be with a change for each row: what it costs to go through it.</summary>
+    /// <summary>
+    /// The length in bytes of its record without values, counting one change for each row. It measures the cost of
+    /// iterating over the transaction.
+    /// </summary>
     int Length { get; }
 
     /// <summary>What the change did.</summary>
@@ -48,7 +53,8 @@ public interface IChangeWalk : IDisposable
     ReadOnlySpan<byte> Key { get; }
 
     /// <summary>
-    /// Whether rows that were removed together are one change, a <see cref="ChangeOperation.Clear"/>, and not one each. Set before the first move.
+    /// Whether a cleared range appears as one <see cref="ChangeOperation.Clear"/> instead of a delete for each row. Set
+    /// it before the first move.
     /// </summary>
     bool ShowsRanges
     {
@@ -58,15 +64,18 @@ public interface IChangeWalk : IDisposable
         }
     }
 
-    /// <summary>Of such a change, whose first key is <see cref="Key"/>, the first key that stayed (empty for no bound); valid until the next move.</summary>
+    /// <summary>
+    /// For a cleared range, which starts at <see cref="Key"/>, the exclusive end (empty for no bound); valid until the
+    /// next move.
+    /// </summary>
     ReadOnlySpan<byte> End => default;
 
-    /// <summary>How much such a change removed.</summary>
+    /// <summary>For a cleared range, the rows and bytes removed.</summary>
     TableSize Size => default;
 
     /// <summary>
-    /// Says which rows the reader wants, before the first move. The walk may then leave out other rows that were
-    /// removed together.
+    /// Declares, before the first move, which rows the caller needs. The iterator may then skip the other rows of
+    /// cleared ranges.
     /// </summary>
     /// <param name="table">Their table in UTF-8; null for every table.</param>
     /// <param name="keys">Their keys.</param>
@@ -74,7 +83,7 @@ public interface IChangeWalk : IDisposable
     {
     }
 
-    /// <summary>Moves to the next transaction; false after the last. What is left of the one before is passed over.</summary>
+    /// <summary>Moves to the next transaction, skipping the rest of the current one; false after the last.</summary>
     bool NextTransaction();
 
     /// <summary>Moves to the next change of the transaction; false after the last.</summary>
@@ -96,8 +105,10 @@ public interface IChangeWalk : IDisposable
     string? ReadSite() => null;
 }
 
-/// <summary>A place in the change log: a transaction, and how far in it.</summary>
+/// <summary>A position in the change log: a transaction, and an offset within it.</summary>
 /// <param name="Revision">The transaction.</param>
-/// <param name="Offset">What a walk's <see cref="IChangeWalk.Place"/> said; 0 for the transaction's beginning.</param>
-/// <param name="After">Behind which of the rows that were removed together there; empty for the first.</param>
+/// <param name="Offset">
+/// The offset from an iterator's <see cref="IChangeWalk.Place"/>; 0 for the start of the transaction.
+/// </param>
+/// <param name="After">Within a cleared range, the key after which to resume; empty to start at its first row.</param>
 public readonly record struct ChangePlace(long Revision, int Offset = 0, ReadOnlyMemory<byte> After = default);

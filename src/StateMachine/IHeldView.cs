@@ -1,7 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A view that is kept for readers to come. It holds back the storage's clean-up until it is disposed, once.
+/// A view that is retained for future readers. It delays the storage's cleanup until it is disposed, which must happen
+/// exactly once.
 /// </summary>
 public interface IHeldView : IDisposable
 {
@@ -11,6 +12,6 @@ public interface IHeldView : IDisposable
     /// <summary>The newest revision that it has.</summary>
     long Revision { get; }
 
-    /// <summary>Makes a reader, which stays valid when this is disposed.</summary>
+    /// <summary>Creates a reader, which stays valid after this view is disposed.</summary>
     IRowReader Read();
 }

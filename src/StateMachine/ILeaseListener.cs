@@ -1,14 +1,14 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Hears of leases as they come and go. Called by the thread that applies, after what it tells was written; must not
-/// throw, wait, or write.
+/// Is notified when leases start and end. The applying thread calls it after the change is written, so it must not
+/// throw, block or write.
 /// </summary>
 public interface ILeaseListener
 {
     /// <summary>There is a new lease.</summary>
     /// <param name="id">Its id.</param>
-    /// <param name="created">The revision that made it: an id may be chosen again once its lease has ended.</param>
+    /// <param name="created">The revision that created it. This distinguishes leases that reuse an id.</param>
     /// <param name="ttlMs">How long it lasts without a keep-alive, in milliseconds.</param>
     void Granted(long id, long created, long ttlMs);
 
@@ -19,11 +19,13 @@ public interface ILeaseListener
     /// <param name="leftMs">The time to its deadline, in milliseconds.</param>
     void Renewed(long id, long created, long ttlMs, long leftMs) => Granted(id, created, ttlMs);
 
-    /// <summary>A lease is gone.</summary>
+    /// <summary>A lease has ended.</summary>
     /// <param name="id">Its id.</param>
-    /// <param name="created">The revision that made it.</param>
+    /// <param name="created">The revision that created it.</param>
     void Ended(long id, long created);
 
-    /// <summary>Other rows took the place of all before: what leases there are stands in <see cref="SystemTables.Leases"/>.</summary>
+    /// <summary>
+    /// All rows were replaced. The listener must reload the leases from <see cref="SystemTables.Leases"/>.
+    /// </summary>
     void Reset();
 }

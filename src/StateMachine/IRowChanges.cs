@@ -1,8 +1,9 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The rows as one entry finds and leaves them. Each lookup sees what the entry's earlier transactions did; nothing
-/// shows outside before the whole entry is written.
+/// The storage interface through which one entry reads and writes rows. Lookups see the entry's earlier transactions;
+/// other readers see nothing until the whole entry is written. Writing takes two steps: <see cref="Find"/> selects a
+/// row, and <see cref="Write"/> or <see cref="Remove"/> changes it.
 /// </summary>
 internal interface IRowChanges
 {
@@ -10,21 +11,25 @@ internal interface IRowChanges
     void UseNewestFormat();
 
     /// <summary>
-    /// Keeps a value until the entry is written: in memory while the entry's budget lasts, and then in a file.
+    /// Retains a value until the entry is written: in memory while the entry's budget lasts, and then in a file.
     /// </summary>
     ReadOnlyMemory<byte> Hold(ReadOnlyMemory<byte> bytes);
 
-    /// <summary>Keeps a part of an answer in the same way, but for as long as anybody refers to it.</summary>
+    /// <summary>Retains part of a response in the same way, but for as long as it is referenced.</summary>
     ReadOnlyMemory<byte> HoldForAnswer(ReadOnlyMemory<byte> bytes);
 
     /// <summary>Begins a transaction.</summary>
-    /// <param name="isLast">No other follows in this entry, so what this one does need not be found again.</param>
+    /// <param name="isLast">
+    /// True for the entry's last transaction, whose writes need not be visible to later lookups.
+    /// </param>
     void Begin(bool isLast);
 
-    /// <summary>Says that a row will be looked up in this entry. It lets go of the row found last.</summary>
+    /// <summary>
+    /// Announces that this entry will look up a row. The row that was last found is no longer selected.
+    /// </summary>
     void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
 
-    /// <summary>Looks a row up, and takes hold of it for <see cref="Write"/> or <see cref="Remove"/>.</summary>
+    /// <summary>Looks up a row, and selects it for <see cref="Write"/> or <see cref="Remove"/>.</summary>
     RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
 
     /// <summary>The content type of the row found last, which exists; null when none was given.</summary>
@@ -42,17 +47,17 @@ internal interface IRowChanges
     /// <summary>How much a range holds.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="known">How much it held.</param>
+    /// <param name="known">The range's size at an earlier revision, if known.</param>
     /// <param name="revision">The revision so far, with the entry's earlier transactions.</param>
     TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision);
 
-    /// <summary>Counts the rows of a range without walking them; null when that can't be done.</summary>
+    /// <summary>Counts the rows of a range without scanning them; null if that is not possible.</summary>
     long? CountAtOnce(string table, KeyRange range);
 
-    /// <summary>Walks the rows of a range. What the entry does must wait until the walk is disposed.</summary>
+    /// <summary>Iterates over the rows of a range. Dispose the iterator before writing.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
-    /// <param name="end">The first key that is not meant; empty for no bound.</param>
+    /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="descending">From the last key to the first.</param>
     IRowWalk Walk(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending);
 
@@ -62,10 +67,10 @@ internal interface IRowChanges
     /// <summary>How many rows are listed with a lease.</summary>
     long CountOfLease(long lease);
 
-    /// <summary>The rows of a range that are on leases, and on which.</summary>
+    /// <summary>The rows of a range that are on leases, with their lease ids.</summary>
     List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range);
 
-    /// <summary>Lists a row with a lease, or no longer.</summary>
+    /// <summary>Adds a row to a lease's list, or removes it.</summary>
     void List(long lease, in RowId row, bool listed);
 
     /// <summary>Writes the row found last.</summary>
@@ -75,27 +80,27 @@ internal interface IRowChanges
     void Remove(long revision);
 
     /// <summary>
-    /// Removes the rows of a range, none of which is on a lease, and notes each, in the order of their keys; an empty end is
-    /// no bound.
+    /// Removes the rows of a range, and records each in <paramref name="changes"/> in key order. None of them may be on
+    /// a lease. An empty end means no bound.
     /// </summary>
     /// <returns>How many.</returns>
     long RemoveRange(
         ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, long revision, ChangeList changes);
 
-    /// <summary>Removes the rows of a range together, however many: all that were written before this revision.</summary>
+    /// <summary>Removes at once all rows of a range that were written before this revision.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="size">How much they are.</param>
+    /// <param name="size">The rows and bytes in the range.</param>
     /// <param name="revision">The revision that removes them.</param>
     void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision);
 
     /// <summary>The oldest revision that can be read once this entry is written.</summary>
     long Floor { get; }
 
-    /// <summary>Raises <see cref="Floor"/>, if it is not there yet.</summary>
+    /// <summary>Raises <see cref="Floor"/> to a revision, unless it is already that high.</summary>
     void RaiseFloor(long revision);
 
-    /// <summary>Writes one of the <see cref="Notes"/>; an empty value stands for none.</summary>
+    /// <summary>Writes one of the <see cref="Notes"/>; an empty value clears it.</summary>
     void Note(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
 
     /// <inheritdoc cref="Notes.IdOffsetOf"/>
@@ -104,6 +109,6 @@ internal interface IRowChanges
     /// <summary>Replaces a record of a subscription; null removes it.</summary>
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);
 
-    /// <summary>Keeps what a transaction changed.</summary>
+    /// <summary>Appends a transaction's record to the change log.</summary>
     void Log(long revision, ReadOnlySpan<byte> record);
 }

@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A consistent view of all rows, fixed when it was taken; later writes do not show. Dispose it soon: it holds
-/// back the storage's clean-up. Not for use by two threads at once.
+/// A consistent snapshot of all rows, which later writes do not affect. Dispose it soon, because it delays the
+/// storage's cleanup. Not thread-safe.
 /// </summary>
 public interface IRowReader : IDisposable
 {
@@ -13,8 +13,8 @@ public interface IRowReader : IDisposable
     long OldestRevision { get; }
 
     /// <summary>
-    /// How many marks of deleted keys this thread's reads have passed so far. The difference of two looks is a cost,
-    /// which differs between nodes: applying must never depend on it.
+    /// The number of storage tombstones that this thread's reads have skipped so far. The difference between two
+    /// readings measures a cost. It varies between nodes, so applying an entry must never depend on it.
     /// </summary>
     long PassedTombstones => 0;
 
@@ -30,22 +30,22 @@ public interface IRowReader : IDisposable
     /// <param name="range">The keys.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
     /// <param name="descending">From the last key to the first.</param>
-    /// <returns>The rows, read as they are taken; valid until the reader is disposed.</returns>
+    /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false);
 
     /// <summary>Counts the rows of a range as they stood at a revision, one by one.</summary>
     long Count(string table, KeyRange range, long revision);
 
     /// <summary>Counts the rows of a range at a revision from an index, whatever their number and length.</summary>
-    /// <returns>Null when the index can't say, as for a system table or while it is being made.</returns>
+    /// <returns>Null if there is no usable index, as for a system table or while the index is being built.</returns>
     long? CountAtOnce(string table, KeyRange range, long revision) => null;
 
-    /// <summary>Counts some rows of a range, for who does not want to count all of them at a stretch.</summary>
+    /// <summary>Counts the next batch of rows of a range, so that a caller can count in steps.</summary>
     /// <param name="table">The table's name.</param>
-    /// <param name="rest">The keys; afterwards those that were not looked at.</param>
+    /// <param name="rest">The keys to count; on return, those not yet counted.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
-    /// <param name="most">How many at most.</param>
-    /// <returns>How many; less than <paramref name="most"/>: there are no more.</returns>
+    /// <param name="most">The maximum number of rows to count.</param>
+    /// <returns>The count. Less than <paramref name="most"/> means that the range is exhausted.</returns>
     long Count(string table, ref KeyRange rest, long revision, int most);
 
     /// <summary>Reads one of the <see cref="Notes"/>; empty when there is none.</summary>
@@ -61,7 +61,9 @@ public interface IRowReader : IDisposable
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
     /// <param name="mostRows">Where to stop counting.</param>
-    /// <param name="known">How much it held, which saves counting it anew; nothing when that is not known.</param>
+    /// <param name="known">
+    /// The range's size at an earlier revision, which can save a recount; default if unknown.
+    /// </param>
     TableSize SizeOf(string table, KeyRange range, long mostRows = long.MaxValue, KnownSize known = default)
     {
         var size = default(TableSize);
@@ -79,11 +81,11 @@ public interface IRowReader : IDisposable
 
     /// <summary>The rows that are on a lease now, in the order of their tables' names' length, names and keys.</summary>
     /// <param name="lease">The lease's id.</param>
-    /// <returns>The rows, read as they are taken; valid until the reader is disposed.</returns>
+    /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<RowName> RowsOfLease(long lease);
 
     /// <summary>
-    /// About how much memory a transaction takes that removes a range. It holds the keys, and none of the values.
+    /// Estimates the memory that a transaction needs to remove a range. It holds the keys, but no values.
     /// </summary>
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
@@ -96,31 +98,35 @@ public interface IRowReader : IDisposable
     IReadOnlyList<string> Tables();
 
     /// <summary>
-    /// Walks the change log, from the first transaction at or behind a place to the view's revision. Every revision
-    /// from <see cref="OldestRevision"/> on is in it.
+    /// Iterates over the change log, from the first transaction at or after a position up to the view's revision. The
+    /// log has every revision from <see cref="OldestRevision"/> on.
     /// </summary>
-    /// <param name="from">Where: its revision at least <see cref="OldestRevision"/>.</param>
-    /// <returns>The walk, standing before its first transaction; valid until it or the reader is disposed.</returns>
+    /// <param name="from">The start position, whose revision must be at least <see cref="OldestRevision"/>.</param>
+    /// <returns>
+    /// The iterator, positioned before the first transaction; valid until it or the reader is disposed.
+    /// </returns>
     IChangeWalk Changes(ChangePlace from);
 
-    /// <summary>The outcomes kept under idempotency keys, in the order in which they will be forgotten: by time, then by key.</summary>
+    /// <summary>
+    /// The outcomes stored under idempotency keys, in the order in which they will be forgotten: by time, then by key.
+    /// </summary>
     /// <param name="time">Since when, in microseconds since 1970 (UTC); 0 for all.</param>
-    /// <returns>The outcomes, read as they are taken; valid until the reader is disposed.</returns>
+    /// <returns>The outcomes, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<KeptOutcomeRecord> KeptSince(long time);
 
-    /// <summary>The record that is kept under an idempotency key; null for none.</summary>
+    /// <summary>The record that is stored under an idempotency key; null for none.</summary>
     byte[]? KeptUnder(string key) => null;
 }
 
 /// <summary>The keys of [<paramref name="Start"/>, <paramref name="End"/>), in the order of their bytes.</summary>
 /// <param name="Start">The first key; empty for the first of the table.</param>
-/// <param name="End">The first key that is not meant; empty for no bound.</param>
+/// <param name="End">The exclusive end; empty for no bound.</param>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
 {
     /// <summary>Every key.</summary>
     public static KeyRange All => default;
 
-    /// <summary>Whether a key is one of them.</summary>
+    /// <summary>Whether the range contains a key.</summary>
     public bool Has(ReadOnlySpan<byte> key) =>
         key.SequenceCompareTo(Start.Span) >= 0 && (End.IsEmpty || key.SequenceCompareTo(End.Span) < 0);
 

@@ -1,12 +1,14 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Goes through the rows of a range as an entry finds them. Before the first move it stands on none.</summary>
+/// <summary>
+/// An iterator over the rows of a range, as the current entry sees them. It starts before the first row.
+/// </summary>
 internal interface IRowWalk : IDisposable
 {
     /// <summary>The row's key, without its table; valid until the next move.</summary>
     ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>Where the row stands.</summary>
+    /// <summary>The row's metadata.</summary>
     RowMetadata Held { get; }
 
     /// <summary>The row's content type; null when none was given.</summary>

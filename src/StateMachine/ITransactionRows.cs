@@ -1,15 +1,17 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The rows as a transaction sees them while it runs: stored ones, changed by what the transaction did so far. What is
-/// written here is kept when the whole transaction succeeds, each row with one new version.
+/// The rows as a running transaction sees them: the stored rows plus its own changes. The changes are stored only if
+/// the whole transaction succeeds, with one new version for each row.
 /// </summary>
 internal interface ITransactionRows
 {
     /// <summary>The revision that this transaction gets if it changes something.</summary>
     long Revision { get; }
 
-    /// <summary>The number of a fence or a lease that this transaction makes: see <see cref="Notes.IdOffsetOf"/>.</summary>
+    /// <summary>
+    /// The number of a fence or a lease that this transaction creates: see <see cref="Notes.IdOffsetOf"/>.
+    /// </summary>
     long NewId { get; }
 
     /// <summary>The index of the log entry.</summary>
@@ -24,14 +26,14 @@ internal interface ITransactionRows
     /// <summary>Reads a row; null when there is none.</summary>
     Row? Find(string table, ReadOnlySpan<byte> key);
 
-    /// <summary>Reads the rows of a range, in the order of their keys; all at once, so meant for short ones.</summary>
+    /// <summary>Reads all rows of a range into a list, in key order. Meant for short ranges.</summary>
     IReadOnlyList<Row> Range(string table, KeyRange range);
 
     /// <summary>Writes a row.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The key.</param>
     /// <param name="contentType">The value's media type; null for none.</param>
-    /// <param name="value">The value, which must stay as it is.</param>
+    /// <param name="value">The value, which the caller must not modify afterwards.</param>
     /// <param name="lease">The lease it is on, which exists; 0 for none.</param>
     /// <returns>The row's version.</returns>
     long Put(string table, ReadOnlySpan<byte> key, string? contentType, ReadOnlyMemory<byte> value, long lease = 0);
@@ -41,8 +43,8 @@ internal interface ITransactionRows
     bool Delete(string table, ReadOnlySpan<byte> key);
 
     /// <summary>
-    /// Lists a row with a lease besides the one it is on, so that <see cref="RowsOfLease"/> finds it: a lock's row is listed
-    /// with its holder's lease and with each waiter's. Whoever lists a row unlists it before removing it.
+    /// Lists a row with an additional lease, so that <see cref="RowsOfLease"/> finds it. A lock's row is listed with
+    /// the leases of its holder and of each waiter. The caller must detach the row before removing it.
     /// </summary>
     void Attach(long lease, string table, ReadOnlySpan<byte> key);
 
@@ -50,21 +52,21 @@ internal interface ITransactionRows
     void Detach(long lease, string table, ReadOnlySpan<byte> key);
 
     /// <summary>
-    /// The rows on a lease or listed with it, in the order of their tables' names' length, names and keys. They may be removed while the
-    /// list is gone through.
+    /// The rows on a lease or listed with it, in the order of their tables' names' length, names and keys. The caller
+    /// may remove them while it iterates.
     /// </summary>
     IReadOnlyList<RowName> RowsOfLease(long lease);
 
     /// <summary>
-    /// Lets the transaction fail at the operation that is being done: what that returns is dropped, and nothing of the
-    /// transaction is kept.
+    /// Fails the transaction at the current operation. That operation's result and all of the transaction's changes are
+    /// discarded.
     /// </summary>
     /// <param name="kind">Why.</param>
     /// <param name="detail">What exactly, for people.</param>
     void Fail(FailureKind kind, string detail);
 }
 
-/// <summary>Which row is meant.</summary>
+/// <summary>Identifies a row.</summary>
 /// <param name="Table">The table's name.</param>
 /// <param name="Key">The key.</param>
 public readonly record struct RowName(string Table, ReadOnlyMemory<byte> Key);

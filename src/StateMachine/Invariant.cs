@@ -3,7 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Conditions that hold in production too. When one does not, the code is broken and the process must end.</summary>
+/// <summary>
+/// Assertions that are checked in production too. A failed one means that the code is broken, and the process must end.
+/// </summary>
 public static class Invariant
 {
     [ThreadStatic]
@@ -13,8 +15,8 @@ public static class Invariant
     public static bool IsTolerated => _tolerances > 0;
 
     /// <summary>
-    /// Lets this thread catch an <see cref="InvariantException"/> until the result is disposed, as it must when it
-    /// reads bytes that may be damaged or made up. Elsewhere a node ends where one is thrown, before any handler runs.
+    /// Lets this thread catch an <see cref="InvariantException"/> until the result is disposed, for parsing bytes that
+    /// may be damaged or forged. Outside such a scope, a node exits as soon as one is thrown, before any handler runs.
     /// </summary>
     public static Tolerance Tolerate() => new(_tolerances++);
 
@@ -33,14 +35,14 @@ public static class Invariant
     [DoesNotReturn, StackTraceHidden]
     private static void Fail(string because) => throw new InvariantException(because);
 
-    /// <summary>See <see cref="Tolerate"/>. It can't be held across an await.</summary>
+    /// <summary>The scope that <see cref="Tolerate"/> opens. It can't span an await.</summary>
     public readonly ref struct Tolerance(int before)
     {
-        /// <summary>Ends it.</summary>
+        /// <summary>Ends the scope.</summary>
         public void Dispose() => _tolerances = before;
     }
 }
 
-/// <summary>An invariant does not hold: the process must stop rather than go on from here.</summary>
+/// <summary>An invariant is broken, and the process must stop.</summary>
 /// <param name="because">The invariant that does not hold.</param>
 public sealed class InvariantException(string because) : Exception($"invariant broken: {because}");

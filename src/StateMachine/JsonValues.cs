@@ -10,10 +10,10 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public static class JsonValues
 {
-    /// <summary>Whether a comparison holds between two JSON texts; what is no JSON counts as null.</summary>
-    /// <param name="left">What is found.</param>
+    /// <summary>Whether a comparison holds between two JSON texts; invalid JSON counts as null.</summary>
+    /// <param name="left">The actual value.</param>
     /// <param name="comparison">How it is compared.</param>
-    /// <param name="right">What is named.</param>
+    /// <param name="right">The operand.</param>
     public static bool Holds(ReadOnlyMemory<byte> left, Comparison comparison, ReadOnlyMemory<byte> right)
     {
         using var found = UserJson.TryParse(left);
@@ -22,9 +22,9 @@ public static class JsonValues
     }
 
     /// <summary>Whether a comparison holds between two JSON values; undefined counts as null.</summary>
-    /// <param name="left">What is found; its strings are text.</param>
+    /// <param name="left">The actual value. Its strings must be valid Unicode.</param>
     /// <param name="comparison">How it is compared.</param>
-    /// <param name="right">What is named; its strings are text.</param>
+    /// <param name="right">The operand. Its strings must be valid Unicode.</param>
     public static bool Holds(JsonElement left, Comparison comparison, JsonElement right)
     {
         if (comparison is Comparison.Equal or Comparison.NotEqual)

@@ -3,7 +3,10 @@ using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Turns names of tables and content types into strings; few are in use, so most reads find theirs made already.</summary>
+/// <summary>
+/// Converts table names and content types from UTF-8 to strings, through a small cache. Few names are in use, so most
+/// calls allocate nothing.
+/// </summary>
 internal static class Names
 {
     private static readonly Known?[] Recent = new Known?[64];
@@ -13,7 +16,7 @@ internal static class Names
 
     public static string Of(ReadOnlySpan<byte> utf8)
     {
-        // A slot is replaced whole, so threads that race at worst make the same string twice.
+        // A slot is replaced atomically, so a race at worst creates the same string twice.
         ref var slot = ref Recent[XxHash3.HashToUInt64(utf8) % (ulong)Recent.Length];
         var known = Volatile.Read(ref slot);
         if (known is null || !utf8.SequenceEqual(known.Utf8))

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>What <see cref="Precondition"/> asks of a row.</summary>
+/// <summary>What <see cref="Precondition"/> requires of a row.</summary>
 public enum PreconditionKind : byte
 {
     /// <summary>Nothing.</summary>
@@ -22,11 +22,11 @@ public enum PreconditionKind : byte
 }
 
 /// <summary>A condition on a row's existence or revision, decided when the write is applied.</summary>
-/// <param name="Kind">What is asked.</param>
+/// <param name="Kind">The kind of precondition.</param>
 /// <param name="Revisions">The revisions meant, each at least 1; empty unless the kind names revisions. At most 255.</param>
 public readonly record struct Precondition(PreconditionKind Kind, ImmutableArray<long> Revisions)
 {
-    /// <summary>Accepts every row, and none.</summary>
+    /// <summary>Accepts any row, present or absent.</summary>
     public static Precondition None => new(PreconditionKind.None, []);
 
     /// <summary>Accepts a row that exists.</summary>

@@ -8,20 +8,20 @@ public enum ProgressPart : byte
     /// <summary>No record: the operation only checks who may write.</summary>
     None = 0,
 
-    /// <summary>How far it has come.</summary>
+    /// <summary>The subscription's delivery position.</summary>
     Position = 1,
 
-    /// <summary>The secrets of a push.</summary>
+    /// <summary>The secrets of its webhook.</summary>
     Secrets = 2,
 }
 
 /// <summary>
-/// A record that all nodes keep for a subscription. It takes no revision and is not in the state hash.
+/// A replicated record of a subscription, stored outside the rows. It creates no revision and is not in the state hash.
 /// <code>
 /// record = format:u8 (1), created:i64, written:i64, content (to the end)
 /// </code>
 /// </summary>
-/// <param name="Created">The revision that made the subscription's row.</param>
+/// <param name="Created">The revision that created the subscription's row.</param>
 /// <param name="Written">The revision of that row when the record was written.</param>
 /// <param name="Content">What the leader wrote.</param>
 public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<byte> Content)
@@ -32,8 +32,8 @@ public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<b
     /// <summary>The parts that have records.</summary>
     public static ReadOnlySpan<ProgressPart> Parts => [ProgressPart.Position, ProgressPart.Secrets];
 
-    /// <summary>Reads one.</summary>
-    /// <exception cref="InvariantException">It is none.</exception>
+    /// <summary>Decodes a record.</summary>
+    /// <exception cref="InvariantException">The bytes are not a progress record.</exception>
     public static ProgressRecord Read(ReadOnlyMemory<byte> record)
     {
         var reader = new SpanReader(record.Span, "progress record");
@@ -41,7 +41,7 @@ public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<b
         return new ProgressRecord(reader.I64("created"), reader.I64("written"), record[HeadLength..]);
     }
 
-    /// <summary>Writes it.</summary>
+    /// <summary>Encodes the record.</summary>
     public byte[] ToArray()
     {
         var record = new byte[HeadLength + Content.Length];

@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// About how much memory a row takes while a transaction removes it. The overlay, the change record and the index of
-/// leases each hold its key.
+/// Estimates the memory that a row needs while a transaction removes it. The overlay, the change record and the index
+/// of leases each hold its key.
 /// </summary>
 public static class RemovalMemory
 {

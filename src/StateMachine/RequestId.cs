@@ -1,14 +1,14 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The name of one log entry, made by the proposer (128 random bits). A waiter is answered only by the entry
-/// that carries its own request id, never by what merely stands at the index it hoped for.
+/// The id of one log entry: 128 random bits that the proposer generates. A waiting caller is completed only by the
+/// entry with its request id, never by another entry that ended up at the expected index.
 /// </summary>
 /// <param name="High">The first 64 bits.</param>
 /// <param name="Low">The last 64 bits.</param>
 public readonly record struct RequestId(ulong High, ulong Low)
 {
-    /// <summary>The id of nobody: no waiter ever carries it.</summary>
+    /// <summary>The empty id, which no waiting caller has.</summary>
     public static RequestId None => default;
 
     /// <summary>Takes the id from a <see cref="Guid"/>'s 128 bits.</summary>

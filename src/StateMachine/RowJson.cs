@@ -4,8 +4,8 @@ using System.Buffers.Text;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Writes the JSON of the state machine's own rows. Every replica, of whatever version, must come to the same bytes, so
-/// nothing is left to a library's idea of what to escape: the quotation mark, the backslash and what is below the space.
+/// Writes the JSON of system rows. Every replica must produce the same bytes whatever its version, so this class does
+/// its own escaping: of quotation marks, backslashes and characters below the space.
 /// </summary>
 internal sealed class RowJson
 {
@@ -26,7 +26,7 @@ internal sealed class RowJson
         _hasBefore = false;
     }
 
-    /// <summary>Ends it.</summary>
+    /// <summary>Ends an object or an array.</summary>
     public void End(char bracket)
     {
         Raw(bracket);

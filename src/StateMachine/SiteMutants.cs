@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine;
 /// <summary>The mutants of shared tables: see <see cref="Mutant"/>.</summary>
 public static class SiteMutants
 {
-    /// <summary>A site sends on another site's write as a new one of its own.</summary>
+    /// <summary>A site forwards another site's write as a new write of its own.</summary>
     public const string ForwardAsOwn = "forward-as-own";
 
     /// <summary>A write claims to have seen all that other sites wrote before it.</summary>
@@ -13,13 +13,13 @@ public static class SiteMutants
     /// <summary>A write has the time of its entry, also when it replaces a later one.</summary>
     public const string TimeWithoutStep = "time-without-step";
 
-    /// <summary>Tombstones go without a trace before the other sites have them.</summary>
+    /// <summary>Tombstones are forgotten before the other sites have them.</summary>
     public const string ForgetDeletesEarly = "forget-deletes-early";
 
     /// <summary>Versions that lose are not kept.</summary>
     public const string DropLoser = "drop-the-loser";
 
-    /// <summary>A link that failed goes on at the other site's newest revision.</summary>
+    /// <summary>A link that failed resumes at the other site's newest revision.</summary>
     public const string IgnorePosition = "ignore-the-position";
 
     /// <summary>Each row of a transaction arrives in a revision of its own.</summary>

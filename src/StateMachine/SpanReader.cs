@@ -6,9 +6,12 @@ using System.Text.Unicode;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Reads numbers and slices, never beyond the end; what does not fit is an invariant broken at an offset.</summary>
+/// <summary>
+/// Reads numbers and slices from a span. Truncated or invalid input throws an <see cref="InvariantException"/> that
+/// names the field and the offset.
+/// </summary>
 /// <param name="source">The bytes.</param>
-/// <param name="what">What they are, for the failure's message.</param>
+/// <param name="what">A description of the bytes, for error messages.</param>
 internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
 {
     private readonly ReadOnlySpan<byte> _source = source;
@@ -42,11 +45,11 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         return slice;
     }
 
-    /// <summary>Length:u16 and bytes; for 65,535 the length:u32 follows.</summary>
+    /// <summary>Reads length:u16 and bytes. A length of 65,535 means that the real length follows as a u32.</summary>
     public ReadOnlySpan<byte> Key(string field) =>
         Slice(U16(field) is < ushort.MaxValue and var length ? length : U32(field), field);
 
-    /// <summary>The same bytes, read from an offset on.</summary>
+    /// <summary>Returns a reader of the same bytes, positioned at an offset.</summary>
     public readonly SpanReader At(int offset)
     {
         Require(offset >= 0 && offset <= _source.Length, "an offset is outside");
@@ -87,7 +90,10 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         return slice;
     }
 
-    /// <summary>Narrows the reading to the next <paramref name="length"/> bytes; offsets stay those of the whole.</summary>
+    /// <summary>
+    /// Consumes the next <paramref name="length"/> bytes, and returns a reader limited to them. Its offsets stay
+    /// relative to the whole source.
+    /// </summary>
     public SpanReader Narrow(uint length, string field)
     {
         Slice(length, field);

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Writes numbers and bytes one after the other into a span that was measured for them.</summary>
+/// <summary>Writes numbers and bytes in sequence into a span of exactly the right length.</summary>
 internal ref struct SpanWriter(Span<byte> target)
 {
     private Span<byte> _rest = target;
@@ -19,10 +19,13 @@ internal ref struct SpanWriter(Span<byte> target)
 
     public void Bytes(ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
 
-    /// <summary>How long a key is with its length in front.</summary>
+    /// <summary>The encoded length of a key, including its length prefix.</summary>
     public static int LengthOfKey(int key) => (key < ushort.MaxValue ? sizeof(ushort) : sizeof(ushort) + sizeof(uint)) + key;
 
-    /// <summary>Length:u16 and bytes; from 65,535 bytes on that number and length:u32.</summary>
+    /// <summary>
+    /// Writes length:u16 and bytes. For a key of 65,535 bytes or more, the u16 is 65,535 and the real length follows as
+    /// a u32.
+    /// </summary>
     public void Key(ReadOnlySpan<byte> key)
     {
         U16((ushort)Math.Min(key.Length, ushort.MaxValue));

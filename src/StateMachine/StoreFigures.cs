@@ -1,24 +1,24 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>What a store has to say of itself to who measures. Cheap to ask for: no file is read.</summary>
+/// <summary>A store's statistics, for metrics. Collecting them reads no files.</summary>
 public sealed record StoreFigures
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>Empty statistics.</summary>
     public static StoreFigures None { get; } = new();
 
-    /// <summary>Its parts, each kept in files of its own.</summary>
+    /// <summary>The statistics of each column family.</summary>
     public IReadOnlyList<FamilyFigures> Families { get; init; } = [];
 
-    /// <summary>Rewrites of files that run now.</summary>
+    /// <summary>The number of running RocksDB compactions.</summary>
     public long RunningCompactions { get; init; }
 
-    /// <summary>Writings of memory to disk that run now.</summary>
+    /// <summary>The number of running flushes.</summary>
     public long RunningFlushes { get; init; }
 
-    /// <summary>Whether writes wait until memory is written out or files are rewritten.</summary>
+    /// <summary>Whether writes are stalled until a flush or a compaction finishes.</summary>
     public bool IsWriteStopped { get; init; }
 
-    /// <summary>To how many bytes a second writes are slowed down; 0 when they are not.</summary>
+    /// <summary>The rate in bytes per second to which writes are throttled; 0 if they are not.</summary>
     public long DelayedWriteRate { get; init; }
 
     /// <summary>How often writes were slowed down, since the folder was opened.</summary>
@@ -27,19 +27,19 @@ public sealed record StoreFigures
     /// <summary>How often writes were stopped, since the folder was opened.</summary>
     public long WriteStops { get; init; }
 
-    /// <summary>Bytes of files that are kept in memory.</summary>
+    /// <summary>The bytes in the block cache.</summary>
     public long BlockCacheBytes { get; init; }
 
-    /// <summary>How many bytes of files may be kept in memory.</summary>
+    /// <summary>The capacity of the block cache, in bytes.</summary>
     public long BlockCacheCapacity { get; init; }
 
-    /// <summary>Bytes of memory for indexes and filters beside the cache.</summary>
+    /// <summary>Bytes of memory for indexes and filters outside the cache.</summary>
     public long TableReaderBytes { get; init; }
 
-    /// <summary>How often something failed behind the scenes, since the folder was opened.</summary>
+    /// <summary>The number of background failures since the folder was opened.</summary>
     public long BackgroundErrors { get; init; }
 
-    /// <summary>How many outcomes are kept under idempotency keys.</summary>
+    /// <summary>How many outcomes are stored under idempotency keys.</summary>
     public long KeptOutcomes { get; init; }
 
     /// <summary>The bytes of those outcomes.</summary>
@@ -49,11 +49,11 @@ public sealed record StoreFigures
     public long UnsettledRanges { get; init; }
 }
 
-/// <summary>A part of a store that is kept in files of its own.</summary>
+/// <summary>The statistics of one column family.</summary>
 /// <param name="Name">Its name, one of a few.</param>
 /// <param name="FileBytes">The bytes of its files.</param>
-/// <param name="MemoryBytes">The bytes that are in memory alone.</param>
+/// <param name="MemoryBytes">The bytes in its memtables.</param>
 /// <param name="Keys">About how many keys it has.</param>
-/// <param name="NewestFiles">How many files there are that a look-up must go through one by one.</param>
-/// <param name="PendingCompactionBytes">About how many bytes have to be rewritten before all is in order.</param>
+/// <param name="NewestFiles">The number of level 0 files, each of which a lookup must check.</param>
+/// <param name="PendingCompactionBytes">The estimated bytes that compactions have yet to rewrite.</param>
 public sealed record FamilyFigures(string Name, long FileBytes, long MemoryBytes, long Keys, long NewestFiles, long PendingCompactionBytes);

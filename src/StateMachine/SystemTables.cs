@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The tables in which the state machine keeps its own: rows like all others, with history, state hash and changes. Users
-/// read them and never write them.
+/// The names of the tables that hold the cluster's own state. Their rows are ordinary rows, with history, state hash
+/// and changes. Users can read them, but not write them.
 /// </summary>
 public static class SystemTables
 {
@@ -15,7 +15,7 @@ public static class SystemTables
     /// <summary>Locks, by name.</summary>
     public const string Locks = "$locks";
 
-    /// <summary>Tokens that clients show, by name; what they may do is decided where requests come in.</summary>
+    /// <summary>Access tokens, by name. Their permissions are checked where requests arrive.</summary>
     public const string Tokens = "$tokens";
 
     /// <summary>Roles with permissions for keys, by name, which tokens are granted.</summary>
@@ -24,28 +24,34 @@ public static class SystemTables
     /// <summary>Definitions of subscriptions, by name.</summary>
     public const string Subscriptions = "$subscriptions";
 
-    /// <summary>Who owns each subscription, and where it last began.</summary>
+    /// <summary>Who owns each subscription, and where it was last started.</summary>
     public const string SubscriptionInfo = "$subscription_info";
 
-    /// <summary>The events that subscriptions have given up.</summary>
+    /// <summary>Dead letters: the events whose last delivery attempt failed.</summary>
     public const string Dead = "$dead";
 
-    /// <summary>What came of each device's last upload, by the SHA-256 of its id.</summary>
+    /// <summary>The outcome of each device's last upload, by the SHA-256 of its id.</summary>
     public const string Devices = "$devices";
 
-    /// <summary>The clusters that tables are shared with, by name, and how far each has been heard.</summary>
+    /// <summary>
+    /// The clusters that tables are shared with, by name, and how far their changes have been received.
+    /// </summary>
     public const string Sites = "$sites";
 
     /// <summary>Which tables of other sites are the same as a shared one here, by its name.</summary>
     public const string Lineages = "$lineages";
 
-    /// <summary>What is kept beside the rows of shared tables: when each was written and where, and versions that stand side by side.</summary>
+    /// <summary>
+    /// The version records of the rows of shared tables: when and where each was written, and its concurrent versions.
+    /// </summary>
     public const string Versions = "$versions";
 
     /// <summary>Rows of shared tables with several versions, and versions that lost.</summary>
     public const string Conflicts = "$conflicts";
 
-    /// <summary>Parts of another site's transaction that is too long for one entry, until its end is here.</summary>
+    /// <summary>
+    /// The chunks of another site's transaction that is too long for one entry, until its last chunk arrives.
+    /// </summary>
     public const string Staged = "$staged";
 
     /// <summary>
@@ -56,7 +62,7 @@ public static class SystemTables
     /// <summary>The media type of their rows.</summary>
     public const string ContentType = "application/json";
 
-    /// <summary>Whether a table is one of these, or kept for one to come.</summary>
+    /// <summary>Whether a name is that of a system table, or is reserved for one.</summary>
     public static bool IsSystem(string table) => table.StartsWith('$');
 
     /// <summary>Whether a name, in UTF-8, is that of such a table.</summary>

@@ -1,15 +1,15 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>How much a table holds.</summary>
+/// <summary>The size of a table or a range.</summary>
 /// <param name="Rows">How many rows.</param>
-/// <param name="Bytes">The bytes of their keys and values, as they are kept.</param>
+/// <param name="Bytes">The bytes of their keys and values, as stored.</param>
 public readonly record struct TableSize(long Rows, long Bytes)
 {
-    /// <summary>Adds.</summary>
+    /// <summary>Adds two sizes.</summary>
     public static TableSize operator +(TableSize one, TableSize other) => new(one.Rows + other.Rows, one.Bytes + other.Bytes);
 }
 
-/// <summary>How much a range held.</summary>
-/// <param name="Revision">At this revision.</param>
-/// <param name="Size">So much.</param>
+/// <summary>The size of a range at an earlier revision.</summary>
+/// <param name="Revision">The revision at which it was measured.</param>
+/// <param name="Size">The size.</param>
 public readonly record struct KnownSize(long Revision, TableSize Size);

@@ -13,13 +13,13 @@ public static class UploadMutants
     /// <summary>Any later number is applied.</summary>
     public const string AllowGaps = "upload-allows-gaps";
 
-    /// <summary>A replay names no refusals.</summary>
+    /// <summary>A replay names no rejections.</summary>
     public const string ReplayWithoutRefusals = "upload-replays-without-refusals";
 
     /// <summary>A sum takes the device's value.</summary>
     public const string SumAsValue = "upload-sum-as-value";
 
-    /// <summary>A refused write keeps the rows before the one that was refused.</summary>
+    /// <summary>A rejected write keeps the rows before the one that was rejected.</summary>
     public const string HalfWrite = "upload-half-write";
 
     /// <summary>All of them.</summary>

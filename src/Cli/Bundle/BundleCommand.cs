@@ -8,7 +8,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl bundle</c>: what a bug report needs, in one file, and no secret.</summary>
+/// <summary>
+/// <c>raftctl bundle</c>: collects the diagnostics for a bug report in one archive, with secrets redacted.
+/// </summary>
 internal static class BundleCommand
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
@@ -77,7 +79,8 @@ internal static class BundleCommand
             bundle[$"{folder}/status.json"] = Text(status, CliJson.Readable.ClusterStatus);
             if (patient.Report is { } report)
             {
-                // Redacted by the node, and once more here: a node of another version may know less of what is secret.
+                // The node has redacted these already. Redact again, because a node of another version may recognize
+                // fewer secrets.
                 bundle[$"{folder}/node.json"] = Text(report with { Options = Redaction.Of(report.Options) }, CliJson.Readable.NodeReport);
             }
 
@@ -88,7 +91,7 @@ internal static class BundleCommand
         }
     }
 
-    /// <summary>What can't be had is told in its place.</summary>
+    /// <summary>Adds a file to the bundle. If the request fails, the file contains the error instead.</summary>
     private static async Task TryAsync(Dictionary<string, string> bundle, string name, Func<Task<string>> get)
     {
         try

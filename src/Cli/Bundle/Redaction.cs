@@ -2,20 +2,27 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Takes out what is nobody else's business.</summary>
+/// <summary>Removes secrets from the options and logs that go into a support bundle.</summary>
 internal static partial class Redaction
 {
     internal const string Hidden = "(hidden)";
 
-    /// <summary>Options, those whose names speak of secrets without their values.</summary>
+    /// <summary>
+    /// Hides the values of options whose names suggest a secret, and redacts the other values as text.
+    /// </summary>
     internal static IReadOnlyDictionary<string, string> Of(IReadOnlyDictionary<string, string> options) =>
         options.ToDictionary(option => option.Key, option => Secret().IsMatch(option.Key) ? Hidden : Of(option.Value), StringComparer.Ordinal);
 
     /// <summary>
-    /// Text, without what stands behind a word for a secret, credentials in an address, bearer tokens, and private keys.
+    /// Hides values assigned to secret-like names, credentials in URLs, bearer tokens and private keys.
     /// </summary>
-    internal static string Of(string text) =>
-        PrivateKey().Replace(Bearer().Replace(UserInfo().Replace(Assigned().Replace(text, $"$1{Hidden}"), $"$1{Hidden}@"), $"$1 {Hidden}"), Hidden);
+    internal static string Of(string text)
+    {
+        text = Assigned().Replace(text, $"$1{Hidden}");
+        text = UserInfo().Replace(text, $"$1{Hidden}@");
+        text = Bearer().Replace(text, $"$1 {Hidden}");
+        return PrivateKey().Replace(text, Hidden);
+    }
 
     [GeneratedRegex(@"(^|-)(token|password|passphrase|secret|credential|auth|private|key)s?($|-)", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Secret();

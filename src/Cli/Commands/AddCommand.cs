@@ -7,7 +7,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl add</c>: a counter, in one step.</summary>
+/// <summary><c>raftctl add</c>: atomically adds to a number.</summary>
 internal static class AddCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -75,7 +75,8 @@ internal static class AddCommand
     }
 
     /// <summary>
-    /// Names what nobody sees around a number: echo writes a line end, and an editor a byte-order mark.
+    /// Returns a hint if the stored number has invisible characters around it, such as echo's newline or an editor's
+    /// byte-order mark.
     /// </summary>
     private static async Task<string?> HintAsync(CommandContext context, RaftClusterClient client, string key)
     {

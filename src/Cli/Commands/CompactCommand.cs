@@ -48,7 +48,7 @@ internal static class CompactCommand
             var revision = context.Parsed.GetValue(keep);
             if (context.Parsed.GetResult(older) is { Tokens: [{ Value: var text }] } && !Durations.HasUnit(text))
             {
-                // It can't be undone, and scripts that mean seconds go on.
+                // Compaction can't be undone, so warn. Don't fail, because scripts may really mean seconds.
                 await context.Terminal.Error.WriteLineAsync($"raftctl: --older {text} has no unit, so it is {text} seconds; days are written {text}d.");
             }
 

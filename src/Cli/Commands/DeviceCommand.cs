@@ -5,7 +5,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl device</c>: the devices whose last upload the cluster remembers.</summary>
+/// <summary><c>raftctl device</c>: lists and forgets the devices whose last upload the cluster has on record.</summary>
 internal static class DeviceCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>

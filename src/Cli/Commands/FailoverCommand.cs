@@ -3,10 +3,13 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl failover</c>: has a node stand for election when nobody leads, as under <c>--failover manual</c>.</summary>
+/// <summary>
+/// <c>raftctl failover</c>: makes a node start an election when there is no leader, as is needed with <c>--failover
+/// manual</c>.
+/// </summary>
 internal static class FailoverCommand
 {
-    /// <summary>A node that does not say how it is within this time is as good as away.</summary>
+    /// <summary>A node that does not report its status within this time counts as unreachable.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -31,7 +34,9 @@ internal static class FailoverCommand
         return command;
     }
 
-    /// <summary>Who is likely to be elected; the voters decide by their own logs, so a wrong guess does no harm.</summary>
+    /// <summary>
+    /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
+    /// </summary>
     private static async Task<string?> BestAsync(RaftClusterClient client, IEnumerable<Uri> endpoints, CancellationToken cancellation)
     {
         var views = await Task.WhenAll(endpoints.Select(at => NodeView.AskAsync(client, at, _timeLimit, cancellation)));

@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl leader</c>: who leads, and who is to.</summary>
+/// <summary><c>raftctl leader</c>: shows the leader, or transfers leadership.</summary>
 internal static class LeaderCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)

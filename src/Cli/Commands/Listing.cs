@@ -5,16 +5,16 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Rows for people, for scripts, and for programs.</summary>
+/// <summary>Prints a listing of rows as a table, as tab-separated lines, or as NDJSON.</summary>
 internal static class Listing
 {
-    /// <summary>How many rows a person is shown who did not say how many.</summary>
+    /// <summary>The default number of rows on a terminal.</summary>
     private const int Screenful = 100;
 
-    /// <summary>A person is shown so many characters of a key: one of kv could fill thousands of lines.</summary>
+    /// <summary>The maximum displayed length of a key. A kv key could fill thousands of lines.</summary>
     private const int LongestKey = 256;
 
-    /// <summary>So many characters are printed at once.</summary>
+    /// <summary>The number of characters to buffer before printing.</summary>
     private const int AtOnce = 32 << 10;
 
     internal static async Task<int> CountAsync(CommandContext context, Task<long> counting)
@@ -28,7 +28,7 @@ internal static class Listing
 
     /// <summary>Shows rows.</summary>
     /// <param name="context">The command.</param>
-    /// <param name="query">Which.</param>
+    /// <param name="query">The rows to list.</param>
     /// <param name="list">Lists them.</param>
     /// <param name="asJson">Whether their values are JSON, as a table's are, and not bytes.</param>
     internal static Task<int> ShowAsync(
@@ -49,7 +49,7 @@ internal static class Listing
                 CultureInfo.InvariantCulture,
                 $"{RowText.Escaped(row.Key)}\t{row.Revision}\t{row.Version}\t{RowText.Field(row.Value)}"));
 
-    /// <summary>Prints a line for each row, many at once, for as long as somebody reads them.</summary>
+    /// <summary>Prints a line for each row, in batches, until the reader closes the pipe.</summary>
     private static async Task<int> PrintAsync(CommandContext context, IAsyncEnumerable<Row> rows, Func<Row, string> lineOf)
     {
         var lines = new StringBuilder();

@@ -4,8 +4,8 @@ using System.Globalization;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl log</c>: what a node has on its disk, read without a cluster. The node's own program reads it, for it alone
-/// knows the format; its output and its exit code are passed on.
+/// <c>raftctl log</c>: reads a node's log from disk, without a cluster. It runs <c>raftcluster-node</c>, which alone
+/// knows the format, and forwards its output and exit code.
 /// </summary>
 internal static class LogCommand
 {

@@ -5,7 +5,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl member</c>: who the members of the cluster are, and changes of that.</summary>
+/// <summary><c>raftctl member</c>: lists and changes the cluster's members.</summary>
 internal static class MemberCommand
 {
     private static readonly string[] _ways = ["auto", "manual", "never"];
@@ -148,8 +148,9 @@ internal static class MemberCommand
     }
 
     /// <summary>
-    /// Why one member can't take another's place; null when it can. A replacement that was interrupted is gone on with, and there are as many
-    /// voters as ever when it is over. Where there would be one less to do without, the two were members side by side all along.
+    /// Returns why one member can't replace another, or null. An interrupted replacement may be resumed, which restores
+    /// the original number of voters. But if the removal would reduce fault tolerance, the two were ordinary members
+    /// all along.
     /// </summary>
     private static string? WhyNot(IReadOnlyList<ListedMember> members, string gone, string replacement)
     {

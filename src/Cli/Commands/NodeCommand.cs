@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl node</c>: takes a node out of the way for maintenance, and back.</summary>
+/// <summary><c>raftctl node</c>: drains a node for maintenance, and undrains it.</summary>
 internal static class NodeCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new("node", "Prepares a node for maintenance.")

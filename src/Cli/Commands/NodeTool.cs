@@ -5,15 +5,15 @@ using RaftCluster.Cli.Up;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// What reads or writes a node's files without a node: the node's own program does it, for it alone knows the formats. Its
-/// output and its exit code are passed on.
+/// Runs <c>raftcluster-node</c> for commands that read or write a node's files offline, because only it knows the
+/// formats. Its output and exit code are forwarded.
 /// </summary>
 internal static class NodeTool
 {
-    /// <summary>Runs it.</summary>
+    /// <summary>Runs the program.</summary>
     /// <param name="context">The command.</param>
-    /// <param name="words">What the node's program is told.</param>
-    /// <param name="doing">Says how far it is, on a terminal; null for work that takes no time.</param>
+    /// <param name="words">The program's arguments.</param>
+    /// <param name="doing">Returns the progress text for a terminal; null for quick work.</param>
     /// <returns>The exit code.</returns>
     internal static async Task<int> RunAsync(
         CommandContext context, IEnumerable<string> words, Func<string>? doing = null)
@@ -23,7 +23,7 @@ internal static class NodeTool
             var start = NodeProgram.Find().Start([.. words, .. (string[])(context.Json ? ["--json"] : [])]);
             var terminal = context.Terminal;
 
-            // Its result is held back until the line of progress is gone.
+            // Hold the output back until the progress line is gone.
             start.RedirectStandardOutput = start.RedirectStandardError = doing is not null && terminal.IsInteractive;
             using var process = Process.Start(start)!;
             try

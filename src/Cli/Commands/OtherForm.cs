@@ -3,14 +3,14 @@ using System.Text;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Keys are bytes, and an accented letter has two spellings in them: as one character, and as a letter with an accent behind it, which is how
-/// macOS hands over the names of files. They look the same.
+/// Finds a key that differs only in Unicode normalization. An accented letter can be one character (NFC), or a letter
+/// followed by an accent (NFD), as in macOS file names. Both look the same, but are different keys.
 /// </summary>
 internal static class OtherForm
 {
     /// <summary>
-    /// An accent, letters, and what each is with it; Latin and Cyrillic. The runtime's own tables are those of the system, which this program
-    /// does without.
+    /// Each combining accent, with its base letters and their composed forms, for Latin and Cyrillic. The runtime's
+    /// normalization needs system libraries that this program does not use.
     /// </summary>
     private static readonly (char Accent, string Letters, string Accented)[] _accents =
     [
@@ -29,9 +29,9 @@ internal static class OtherForm
         ('\u030B', "OoUu", "ŐőŰű"),
     ];
 
-    /// <summary>Says so when a row is there under the other spelling.</summary>
-    /// <param name="key">Where none is.</param>
-    /// <param name="isThere">Whether there is one under a key.</param>
+    /// <summary>Returns a hint if a row exists under the key's other normalization.</summary>
+    /// <param name="key">The key that was not found.</param>
+    /// <param name="isThere">Checks whether a key exists.</param>
     /// <returns>The advice; null for none.</returns>
     internal static async Task<string?> FindAsync(string key, Func<string, Task<bool>> isThere)
     {
@@ -46,7 +46,7 @@ internal static class OtherForm
         return null;
     }
 
-    /// <summary>The text with each accent in its letter, or behind it.</summary>
+    /// <summary>Composes or decomposes the accents of a text.</summary>
     internal static string Spelt(string text, bool together)
     {
         foreach (var (accent, letters, accented) in _accents)

@@ -2,7 +2,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>How a precondition that does not hold is told.</summary>
+/// <summary>Reports a failed precondition.</summary>
 internal static class Refusal
 {
     internal static int Report(CommandContext context, string key, Precondition wanted, long? current) => context.Fail(

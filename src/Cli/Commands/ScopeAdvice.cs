@@ -3,15 +3,15 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Warns of guards and limits of tokens that most likely mean no row. A token's limit begins with a table, and a guard
-/// does not, so people write one like the other. Either may be meant, so neither is refused.
+/// Warns about lock guards and token limits that probably match no row. A token's limit starts with a table name and a
+/// guard does not, so users confuse the two. Either form may be intended, so neither is rejected.
 /// </summary>
 internal static class ScopeAdvice
 {
     private static readonly ReadOptions _brief =
         new() { Consistency = Consistency.Session, Patience = TimeSpan.FromSeconds(2) };
 
-    /// <summary>Of the guards of a lock.</summary>
+    /// <summary>Warns about the guards of a lock.</summary>
     internal static async Task OfGuardsAsync(
         CommandContext context, RaftClusterClient client, IEnumerable<LockGuard> guards)
     {
@@ -36,7 +36,7 @@ internal static class ScopeAdvice
         }
     }
 
-    /// <summary>Of the limits of a token.</summary>
+    /// <summary>Warns about the limits of a token.</summary>
     internal static async Task OfLimitsAsync(
         CommandContext context, RaftClusterClient client, IEnumerable<string> limits)
     {
@@ -53,7 +53,7 @@ internal static class ScopeAdvice
         }
     }
 
-    /// <summary>Null when that is not known, and for what can't be a user's table.</summary>
+    /// <summary>Whether a table exists; null if that is unknown, or the name can't be a user's table.</summary>
     private static async Task<bool?> IsTableAsync(CommandContext context, RaftClusterClient client, string name)
     {
         if (name is not [var first, ..] || !(char.IsAsciiLetter(first) || first == '_'))
@@ -67,7 +67,7 @@ internal static class ScopeAdvice
         }
         catch (Exception unknown) when (unknown is RaftClusterException or ArgumentException)
         {
-            // A limited token may not ask. The command itself reports a cluster that does not answer.
+            // A limited token may not read this. The command itself reports an unreachable cluster.
             return null;
         }
     }

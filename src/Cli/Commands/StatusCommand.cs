@@ -9,10 +9,12 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl status</c>: every member's own view, side by side.</summary>
 internal static class StatusCommand
 {
-    /// <summary>A node that does not say how it is within this time is as good as away.</summary>
+    /// <summary>A node that does not report its status within this time counts as unreachable.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
-    /// <summary>A table that had no room for the addresses, which then stand below it.</summary>
+    /// <summary>
+    /// The column count of the narrowest table, which omits the addresses. They are then printed below it.
+    /// </summary>
     private const int ShortestColumns = 6;
 
     private static readonly string[] _parts =
@@ -31,7 +33,7 @@ internal static class StatusCommand
         return command;
     }
 
-    /// <summary>The views of the named nodes, and of the members that only those know.</summary>
+    /// <summary>Queries the given endpoints, and then the other members that they report.</summary>
     internal static async Task<ImmutableArray<NodeView>> ViewsAsync(
         RaftClusterClient client, ImmutableArray<Uri> endpoints, TimeSpan timeLimit, CancellationToken cancellation)
     {
@@ -42,7 +44,7 @@ internal static class StatusCommand
         var more = await Task.WhenAll(others.Select(member => NodeView.AskAsync(client, member.Url!, timeLimit, cancellation)));
         if (views.Concat(more).All(view => view.Status is null) && views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null) is { } told)
         {
-            // The nodes are well: it is the token that is not.
+            // The nodes are reachable, and the problem is the token.
             throw told;
         }
 
@@ -139,7 +141,9 @@ internal static class StatusCommand
         return table;
     }
 
-    /// <summary>What matters most, in 80 columns; all the rest is said with --json, and by 'raftctl doctor'.</summary>
+    /// <summary>
+    /// The most important columns, for a terminal 80 characters wide. --json and 'raftctl doctor' show the rest.
+    /// </summary>
     private static Table ShortOf(StatusReport report, bool withAddress)
     {
         var table = new Table().Border(TableBorder.Rounded).AddColumns("node", "role").AddNumbers("term", "revision", "lag", "free")
@@ -195,7 +199,7 @@ internal static class StatusCommand
         return table;
     }
 
-    /// <summary>The same with a column for each node, which fits a narrow terminal.</summary>
+    /// <summary>The disk table transposed, with a column for each node, which fits a narrow terminal.</summary>
     private static Table DisksDownwards(StatusReport report)
     {
         var nodes = SizesOf(report).ToList();

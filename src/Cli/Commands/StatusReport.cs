@@ -3,21 +3,23 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What one node said of the cluster, or why it said nothing that counts.</summary>
+/// <summary>One node's view of the cluster, or the reason why it is unavailable.</summary>
 internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, string? Failure)
 {
-    /// <summary>Whether it answers, and belongs to another cluster.</summary>
+    /// <summary>Whether the node responded but belongs to another cluster.</summary>
     internal bool IsStranger { get; private init; }
 
-    /// <summary>What it said of a token that is missing, or not good for this; null when it said nothing of the kind.</summary>
+    /// <summary>The node's rejection of a missing or insufficient token; null otherwise.</summary>
     internal RaftClusterException? Denied { get; private init; }
 
-    /// <summary>What to do when its port answers, but not as it was spoken to; null for any other failure.</summary>
+    /// <summary>
+    /// Advice for a port that responds with the wrong protocol or certificate; null for any other failure.
+    /// </summary>
     internal string? Mismatch { get; private init; }
 
     /// <summary>
-    /// Sets those apart that are of another cluster than most: a node that lost its disk and is told of no other one begins a cluster of its
-    /// own, which nobody should take for this one.
+    /// Marks the nodes whose cluster id differs from the majority's. A node that lost its disk and knows no other node
+    /// starts a new cluster, which must not be mistaken for this one.
     /// </summary>
     internal static IEnumerable<NodeView> WithoutStrangers(IReadOnlyCollection<NodeView> views)
     {
@@ -50,10 +52,10 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     }
 }
 
-/// <summary>All nodes' views, and what follows from seeing them side by side.</summary>
+/// <summary>The views of all nodes, and the conclusions from comparing them.</summary>
 internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Leader, long Commit, bool ReplicasDiffer)
 {
-    /// <summary>That of the nodes of this release.</summary>
+    /// <summary>The state version of this release's nodes.</summary>
     internal const int NewestStateVersion = 6;
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
@@ -66,11 +68,13 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
         return new StatusReport(views, LeaderOf(views.Select(view => view.Status))?.Node, commit, differ);
     }
 
-    /// <summary>Who leads, as it says itself; null when nobody does. A deposed leader may not know it yet: the highest term counts.</summary>
+    /// <summary>
+    /// Returns the node that claims to lead, or null. A deposed leader may not know it yet, so the highest term wins.
+    /// </summary>
     internal static ClusterStatus? LeaderOf(IEnumerable<ClusterStatus?> statuses) =>
         statuses.Where(status => status?.Role == "leader").MaxBy(status => status!.Term);
 
-    /// <summary>What differs between the nodes' versions, for people; null when nothing does.</summary>
+    /// <summary>Describes how the nodes' versions differ; null if they don't.</summary>
     internal string? VersionSkew
     {
         get
@@ -86,7 +90,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
         }
     }
 
-    /// <summary>Whether the cluster uses the newest formats, for people; null when no node says.</summary>
+    /// <summary>Describes whether the cluster uses the newest formats; null if no node reports it.</summary>
     internal string? Formats
     {
         get
@@ -97,7 +101,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                 return null;
             }
 
-            // A node that is held back states a lower version than its release has.
+            // A node that is held back reports a lower version than its release has.
             var newest = Math.Max(NewestStateVersion, known.Max(status => status.OwnStateVersion) ?? 0);
             if (used >= newest)
             {
@@ -119,7 +123,9 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// <summary>How many committed entries a node has yet to apply.</summary>
     internal long? LagOf(NodeView view) => view.Status is { } status ? Math.Max(0, Commit - status.AppliedIndex) : null;
 
-    /// <summary>How many percent of a snapshot a node has, as it or its leader says; null when none is on its way.</summary>
+    /// <summary>
+    /// The percentage of a snapshot that a node has received, as it or its leader reports; null if none is being sent.
+    /// </summary>
     internal int? SnapshotPercentOf(NodeView view) => Views
         .SelectMany(other => other.Status?.Members ?? [])
         .Where(member => member.Id == view.Id)

@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl txn</c>: a transaction from a file, its answer to standard output.</summary>
+/// <summary><c>raftctl txn</c>: a transaction from a file, its response to standard output.</summary>
 internal static class TxnCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)

@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl upgrade</c>: gives up the way back to the release before.</summary>
+/// <summary><c>raftctl upgrade</c>: finishes an upgrade, after which the previous release can't be used.</summary>
 internal static class UpgradeCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)

@@ -3,10 +3,13 @@ using System.CommandLine.Parsing;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Looks at values while a command line is still being judged.</summary>
+/// <summary>Reads option and argument values safely inside validators.</summary>
 internal static class Validation
 {
-    /// <summary>An option's value, or nothing when it is left out or malformed: the parser itself tells of the latter.</summary>
+    /// <summary>
+    /// Returns an option's value, or the default if it is omitted or malformed. The parser reports a malformed one
+    /// itself.
+    /// </summary>
     internal static T? Given<T>(this CommandResult result, Option<T> option)
     {
         try
@@ -15,7 +18,7 @@ internal static class Validation
         }
         catch (InvalidOperationException)
         {
-            // Values are converted when first asked for, and this is how the parser says that one can't be.
+            // Values are converted on first access, and the parser throws this if that fails.
             return default;
         }
     }

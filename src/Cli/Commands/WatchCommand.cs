@@ -5,7 +5,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl watch</c>: what happens, a line a change; or as the nodes write it, a JSON object a transaction.</summary>
+/// <summary>
+/// <c>raftctl watch</c>: follows the change feed, printing one line per change, or one JSON object per transaction.
+/// </summary>
 internal static class WatchCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -77,7 +79,7 @@ internal static class WatchCommand
         }
         catch (OperationCanceledException)
         {
-            // Interrupted is how it ends.
+            // An interrupt is the normal way to end this command.
             await SayWhereAsync(context, feed);
         }
         catch (ClusterUnavailableException)
@@ -107,7 +109,7 @@ internal static class WatchCommand
             }
         }
 
-        // A transaction at a time, at once: who reads this waits for it.
+        // Flush after each transaction, because the reader is waiting for it.
         await context.Terminal.Out.WriteAsync(lines);
         await context.Terminal.Out.FlushAsync(context.Cancellation);
     }

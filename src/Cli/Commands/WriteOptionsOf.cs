@@ -45,7 +45,7 @@ internal sealed class WriteOptionsOf
     };
 
     /// <param name="command">The command.</param>
-    /// <param name="conditions">Whether it writes one thing, on which there can be a condition.</param>
+    /// <param name="conditions">Whether the command writes a single item, which can have a precondition.</param>
     internal WriteOptionsOf(Command command, bool conditions = true)
     {
         if (conditions)
@@ -87,10 +87,10 @@ internal sealed class WriteOptionsOf
         };
     }
 
-    /// <summary>Whether <c>--if-none-match</c> was stated.</summary>
+    /// <summary>Whether <c>--if-none-match</c> was specified.</summary>
     internal bool IsForNew(ParseResult parsed) => parsed.GetResult(_ifNoneMatch) is not null;
 
-    /// <summary>The lock under which this process runs, if any.</summary>
+    /// <summary>Returns the fence of the lock under which this process runs, if any.</summary>
     private static ImmutableArray<Fence> Surrounding(CommandContext context) => context.Terminal.Environment("RAFT_FENCE")?.Trim() switch
     {
         null or "" => [],

@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What a write did, said to people and to programs; a replay of an earlier attempt is said to be one.</summary>
+/// <summary>Prints the result of a write as text or JSON, and marks a replayed response as such.</summary>
 internal static class WriteReport
 {
     internal static async Task<int> PutAsync(CommandContext context, string key, WriteOptions options, PutResult result, string changed = "replaced")
@@ -101,7 +101,7 @@ internal static class WriteReport
 
     private static string On(CopyCount? copies) => copies is { } count ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks") : "";
 
-    /// <summary>A line about a write.</summary>
+    /// <summary>Prints a line about a write.</summary>
     internal static Task SayAsync(CommandContext context, string line, bool replayed) =>
         context.Terminal.Out.WriteLineAsync(replayed ? line + " (done before, under the same idempotency key)" : line);
 }

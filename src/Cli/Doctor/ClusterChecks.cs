@@ -3,7 +3,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What is looked at in the cluster as a whole.</summary>
+/// <summary>The doctor's checks of the cluster as a whole.</summary>
 internal static class ClusterChecks
 {
     internal static IEnumerable<Finding> Of(IReadOnlyList<Patient> patients) =>
@@ -104,7 +104,10 @@ internal static class ClusterChecks
         }
     }
 
-    /// <summary>It replaces the comparison of replicas, whose advice would destroy the older history.</summary>
+    /// <summary>
+    /// Detects nodes with an older history. This finding replaces the replica comparison, whose advice would destroy
+    /// that history.
+    /// </summary>
     private static Finding? TwoHistories(IReadOnlyList<Patient> patients)
     {
         var began = patients.Max(patient => patient.Report?.FirstWriteAt);
@@ -198,7 +201,9 @@ internal static class ClusterChecks
         }
     }
 
-    /// <summary>What must be the same on all nodes, or one of them decides otherwise when it leads.</summary>
+    /// <summary>
+    /// Checks the settings that must be equal on all nodes, because otherwise behaviour changes with the leader.
+    /// </summary>
     private static IEnumerable<Finding> Settings(IReadOnlyList<Patient> patients)
     {
         (string Name, Func<NodeReport, string> Of)[] settings =

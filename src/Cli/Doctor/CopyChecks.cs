@@ -3,12 +3,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Looks at a node's copy of the tables without a leader.</summary>
+/// <summary>The doctor's checks of a node's replicas of tables without a leader.</summary>
 internal static class CopyChecks
 {
     private const string Check = "copies";
 
-    /// <summary>A comparison is overdue after so many periods, and a minute.</summary>
+    /// <summary>A comparison is overdue after this many periods plus a minute.</summary>
     private const int Periods = 3;
 
     internal static IEnumerable<Finding> Of(Patient patient)

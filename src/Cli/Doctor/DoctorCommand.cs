@@ -5,10 +5,10 @@ using Spectre.Console;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl doctor</c>: looks at everything that can be wrong with a cluster, and says what to do.</summary>
+/// <summary><c>raftctl doctor</c>: checks a cluster for problems, and recommends what to do.</summary>
 internal static class DoctorCommand
 {
-    /// <summary>A node that does not say how it is within this time is as good as away.</summary>
+    /// <summary>A node that does not report its status within this time counts as unreachable.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -35,13 +35,13 @@ internal static class DoctorCommand
         return command;
     }
 
-    /// <summary>Asks all nodes, and looks at what they say.</summary>
+    /// <summary>Queries all nodes, and runs the checks.</summary>
     internal static async Task<(IReadOnlyList<Patient>, Examination)> ExamineAsync(CommandContext context, RaftClusterClient client)
     {
         var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
         var patients = new List<Patient>();
-        // One after the other: asked at once, they would be slow for each other's sake.
+        // Query one at a time, because concurrent queries would slow each other down.
         foreach (var view in views)
         {
             patients.Add(await Patient.AskAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation));
@@ -54,7 +54,7 @@ internal static class DoctorCommand
         return (patients, new Examination([.. Examine(patients).Findings, .. sites, .. subscriptions]));
     }
 
-    /// <summary>Looks at what nodes said.</summary>
+    /// <summary>Runs the checks on the nodes' reports.</summary>
     internal static Examination Examine(IReadOnlyList<Patient> patients)
     {
         var report = StatusReport.Of([.. patients.Select(patient => patient.View)]);
@@ -97,7 +97,7 @@ internal static class DoctorCommand
             + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, {counts.GetValueOrDefault(Severity.Note)} notes; the others are as they should be");
     }
 
-    /// <summary>What a disk holds, as a bar.</summary>
+    /// <summary>Draws a node's disk usage as a bar.</summary>
     private static Rows DiskOf(Patient patient)
     {
         var disk = patient.View.Status!.Disk!;

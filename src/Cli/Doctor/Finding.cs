@@ -16,12 +16,12 @@ internal enum Severity
     Critical,
 }
 
-/// <summary>One thing that was looked at.</summary>
+/// <summary>The result of one check.</summary>
 /// <param name="Severity">How bad it is.</param>
-/// <param name="Check">What was looked at: one word or two.</param>
-/// <param name="Node">At which node; null for the cluster.</param>
+/// <param name="Check">The check's short name.</param>
+/// <param name="Node">The node concerned; null for the cluster.</param>
 /// <param name="What">What was found.</param>
-/// <param name="Do">What to do; null for nothing.</param>
+/// <param name="Do">The recommended action; null for none.</param>
 internal sealed record Finding(Severity Severity, string Check, string? Node, string What, string? Do = null);
 
 /// <summary>All findings.</summary>

@@ -3,7 +3,7 @@ using static RaftCluster.Cli.ClusterChecks;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What is looked at in each node.</summary>
+/// <summary>The doctor's checks of each node.</summary>
 internal static class NodeChecks
 {
     private const long MuchBehind = 10_000;
@@ -165,7 +165,8 @@ internal static class NodeChecks
             yield break;
         }
 
-        // The oldest revision may be older than that: what stood at the bound is readable, however long ago it was made.
+        // The oldest revision may be older than the limit, because the state at the boundary stays readable however old
+        // it is.
         var beyond = report.KeepRevisions is { } kept && history.Revision - history.OldestRevision > kept + 100_000
             && patient.View.Status?.Role == "leader";
         yield return beyond

@@ -2,16 +2,16 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What one node said, as far as it could be asked.</summary>
+/// <summary>What the doctor collected from one node.</summary>
 /// <param name="View">Its view of the cluster.</param>
-/// <param name="Report">What it says of itself; null when it did not, or is older than that.</param>
+/// <param name="Report">The node's report; null if it sent none, or its version has none.</param>
 /// <param name="ClockMs">By how many milliseconds its clock is ahead of this machine's.</param>
-/// <param name="DoubtMs">How far off that may be: half of the time that asking took.</param>
+/// <param name="DoubtMs">The uncertainty of the clock offset: half of the request's round trip.</param>
 internal sealed record Patient(NodeView View, NodeReport? Report, double ClockMs, double DoubtMs)
 {
     internal string Name => View.Id ?? View.Url.Authority;
 
-    /// <summary>Asks a node.</summary>
+    /// <summary>Queries a node.</summary>
     internal static async Task<Patient> AskAsync(
         RaftClusterClient client, NodeView view, TimeSpan timeLimit, TimeProvider time, CancellationToken cancellation)
     {
@@ -21,7 +21,7 @@ internal sealed record Patient(NodeView View, NodeReport? Report, double ClockMs
         }
 
         Patient? best = null;
-        // The quickest of some answers tells its clock best; the first may have had to connect.
+        // The fastest of several responses gives the best clock estimate. The first may have had to connect.
         for (var tries = 0; tries < 3; tries++)
         {
             try
@@ -38,7 +38,7 @@ internal sealed record Patient(NodeView View, NodeReport? Report, double ClockMs
             }
             catch (RaftClusterException)
             {
-                // Its view came, and this did not: an older version, or it has just ended.
+                // The node sent its view but no report: it is an older version, or has just stopped.
                 break;
             }
         }

@@ -2,14 +2,14 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Looks at the links to other sites.</summary>
+/// <summary>The doctor's checks of the links to other sites.</summary>
 internal static class SiteChecks
 {
     private const string Check = "sites";
     private const long MostLagMs = 60_000;
     private const long MostClockOffsetMs = 1_000;
 
-    /// <summary>Asks the leader. Without one, or in a version without sites, there is nothing to add to the other findings.</summary>
+    /// <summary>Queries the leader. Without one, or on a version without sites, there are no findings.</summary>
     internal static async Task<IEnumerable<Finding>> AskAsync(RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);

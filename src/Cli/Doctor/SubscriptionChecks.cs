@@ -2,7 +2,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Looks at the subscriptions, with the limits of the alerts.</summary>
+/// <summary>The doctor's checks of the subscriptions, with the same thresholds as the alerts.</summary>
 internal static class SubscriptionChecks
 {
     private const string Check = "subscriptions";

@@ -6,10 +6,10 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What <c>--help</c> shows behind descriptions and options: examples, and exit codes.</summary>
+/// <summary>Extends <c>--help</c> with examples and exit codes.</summary>
 internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) : SynchronousCommandLineAction
 {
-    /// <summary>Has the help of all commands of a program show them.</summary>
+    /// <summary>Installs this help for all commands.</summary>
     internal static void Extend(RootCommand root, Terminal terminal)
     {
         var help = root.Options.OfType<HelpOption>().Single();
@@ -17,7 +17,7 @@ internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) 
     }
 
     /// <inheritdoc/>
-    /// <remarks>What is missing on the command line is what help was asked for.</remarks>
+    /// <remarks>Missing arguments are not errors when the user asks for help.</remarks>
     public override bool ClearsParseErrors => true;
 
     /// <inheritdoc/>
@@ -35,7 +35,7 @@ internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) 
             inner.Description = Overview.FirstSentence(inner.Description);
         }
 
-        // Words of the commands above have no place before or behind this one's name.
+        // Hide the arguments of parent commands, which can't be used with this one.
         for (var above = parseResult.CommandResult.Parent; above is not null; above = above.Parent)
         {
             foreach (var argument in ((System.CommandLine.Parsing.CommandResult)above).Command.Arguments)
@@ -67,7 +67,7 @@ internal sealed partial class ExampleHelp(HelpAction before, TextWriter output) 
         return code;
     }
 
-    /// <summary>Shows what comes first, with default times as they are typed: 10s, and not the 00:00:10 of the runtime.</summary>
+    /// <summary>Prints the standard help, with default durations as users type them: 10s instead of 00:00:10.</summary>
     private int InvokeBefore(ParseResult parsed)
     {
         using var text = new StringWriter();

@@ -1,6 +1,6 @@
 namespace RaftCluster.Cli;
 
-/// <summary>How each command is used, for its <c>--help</c>. A test tries all of them on the command line's grammar.</summary>
+/// <summary>The examples in each command's <c>--help</c>. A test checks that all of them parse.</summary>
 internal static class Examples
 {
     private static readonly Dictionary<string, string[]> _all = new(StringComparer.Ordinal)

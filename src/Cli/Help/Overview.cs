@@ -114,7 +114,7 @@ internal static class Overview
         output.WriteLine(Ending);
     }
 
-    /// <summary>What a list of commands says of one; its own help has the rest.</summary>
+    /// <summary>Returns the first sentence of a description, for lists of commands.</summary>
     internal static string FirstSentence(string? description)
     {
         var paragraph = (description ?? "").Split("\n\n")[0].Replace('\n', ' ');

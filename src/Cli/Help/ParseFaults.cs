@@ -3,7 +3,7 @@ using System.CommandLine.Parsing;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What is wrong with a command line, in words for people, and with what was probably meant.</summary>
+/// <summary>Turns parse errors into helpful messages, with suggestions for what was probably meant.</summary>
 internal static class ParseFaults
 {
     /// <summary>What other programs call the same thing.</summary>
@@ -34,13 +34,13 @@ internal static class ParseFaults
         ["--keys-only"] = "--keys",
     };
 
-    /// <summary>All that is wrong, each once.</summary>
+    /// <summary>Returns all errors, without duplicates.</summary>
     internal static IEnumerable<string> Of(ParseResult parsed)
     {
         var command = parsed.CommandResult.Command;
         if (command.Subcommands.Count > 0 && parsed.UnmatchedTokens is [var first, ..])
         {
-            // That a command is missing, and what else is wrong, follows from the word that is none.
+            // An unknown command causes all other errors, so report only that.
             yield return Unknown(parsed.CommandResult, first);
             yield break;
         }
@@ -55,14 +55,14 @@ internal static class ParseFaults
             }
             else if (!isTold)
             {
-                // Those behind it are often its own.
+                // Report only the first unknown word, because those after it are often its arguments.
                 isTold = true;
                 yield return Unknown(IsBefore(parsed, unknown) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult, unknown);
             }
         }
     }
 
-    /// <summary>The command whose help answers the fault.</summary>
+    /// <summary>Returns the command whose help is relevant to the error.</summary>
     internal static CommandResult HelpOf(ParseResult parsed) =>
         parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word)) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult;
 
@@ -75,7 +75,7 @@ internal static class ParseFaults
         select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, write it after '--'.")
         .FirstOrDefault();
 
-    /// <summary>The fault of a command line that would lose its value; null when there is none.</summary>
+    /// <summary>Returns an error if the command line would lose its value; otherwise null.</summary>
     /// <param name="parsed">The command line.</param>
     /// <param name="isPiped">Whether a pipe or a file gives standard input.</param>
     internal static string? OfValue(ParseResult parsed, bool isPiped)
@@ -109,7 +109,9 @@ internal static class ParseFaults
         where word.Value is ['-', '-', var first, ..] && char.IsAsciiLetter(first)
         select (word.Value.Split('=', ' ')[0], argument.Argument.Name);
 
-    /// <summary>Whether a word stands before the command's name, as in <c>tables list</c>: then it was meant to be a command.</summary>
+    /// <summary>
+    /// Whether a word comes before the command's name, as in <c>tables list</c>, and so was meant as a command.
+    /// </summary>
     private static bool IsBefore(ParseResult parsed, string word) =>
         parsed.CommandResult.Parent is CommandResult
         && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
@@ -145,7 +147,7 @@ internal static class ParseFaults
         return names;
     }
 
-    /// <summary>The parser names the program's own types where a value does not fit.</summary>
+    /// <summary>Rewords the parser's messages, which name .NET types when a value does not fit.</summary>
     private static string Reworded(ParseError error)
     {
         if (error.SymbolResult is CommandResult { Parent: not null, Command: var group }
@@ -174,7 +176,7 @@ internal static class ParseFaults
         return $"{name} is {wanted}, not '{(words is [.., var last] ? last.Value : "")}'";
     }
 
-    /// <summary>How many letters are to be changed, added, taken away or swapped, whatever their case.</summary>
+    /// <summary>The case-insensitive edit distance, counting a swap of adjacent letters as one edit.</summary>
     private static int Distance(string a, string b)
     {
         var (before, last, next) = (new int[b.Length + 1], Enumerable.Range(0, b.Length + 1).ToArray(), new int[b.Length + 1]);

@@ -3,16 +3,16 @@ using System.Text.Unicode;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The words of the command line as they were given. The runtime hands over those that are not UTF-8 with other letters in them, so that
-/// two keys become one.
+/// Detects command-line arguments that are not UTF-8. The runtime replaces their invalid bytes with U+FFFD, which could
+/// turn two different keys into one.
 /// </summary>
 internal static class CommandWords
 {
     private const char Replacement = '\uFFFD';
 
-    /// <summary>What is wrong with them; null when nothing is.</summary>
-    /// <param name="words">As the runtime hands them over.</param>
-    /// <param name="given">Reads what the process was started with: each word, and a zero behind it.</param>
+    /// <summary>Returns an error if an argument is not UTF-8; otherwise null.</summary>
+    /// <param name="words">The arguments as the runtime decoded them.</param>
+    /// <param name="given">Reads the raw command line, in which each argument ends with a zero byte.</param>
     internal static string? FaultOf(IReadOnlyList<string> words, Func<byte[]> given)
     {
         if (!words.Any(word => word.Contains(Replacement, StringComparison.Ordinal)))
@@ -27,7 +27,7 @@ internal static class CommandWords
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
         {
-            // Elsewhere than on Linux nobody tells, and the letter may be meant.
+            // Only Linux exposes the raw arguments, and the character may be intended.
             return null;
         }
 

@@ -1,8 +1,8 @@
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The path behind an endpoint's host and port. A path may be that of a proxy before the nodes; one of the API itself, as people copy it from
-/// an example, makes every key begin with it.
+/// Validates the path of an endpoint. A proxy's path is allowed. An API path, as copied from an example, would be
+/// prefixed to every key.
 /// </summary>
 internal static class EndpointPath
 {
@@ -11,7 +11,9 @@ internal static class EndpointPath
     private static readonly string[] _resources =
         ["kv", "tables", "txn", "batch", "changes", "cluster", "members", "node", "locks", "leases", "tokens", "snapshot", "compact", "sites", "conflicts"];
 
-    /// <summary>What is wrong with it, and where the rows are that were written by it; null when nothing is.</summary>
+    /// <summary>
+    /// Returns an error that also says where rows written through this endpoint went; null if the path is valid.
+    /// </summary>
     internal static string? FaultOf(Uri endpoint)
     {
         var path = endpoint.AbsolutePath.TrimEnd('/');

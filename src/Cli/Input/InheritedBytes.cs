@@ -5,18 +5,18 @@ using System.Text.Unicode;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Passes variables that are not UTF-8 on to another program. The runtime would replace their bytes by U+FFFD, so a
-/// shell gets them as octal escapes, restores them, and becomes the program.
+/// Passes environment variables that are not UTF-8 to a child process. The runtime would replace their bytes with
+/// U+FFFD, so a shell receives them as octal escapes, restores them, and execs the program.
 /// </summary>
 internal static class InheritedBytes
 {
-    /// <summary>Changes how a program is started, if this process has such a variable.</summary>
+    /// <summary>Wraps the start in a shell, if this process has such a variable.</summary>
     internal static ProcessStartInfo KeptIn(ProcessStartInfo start) =>
         OperatingSystem.IsLinux() && start.Environment.Values.Any(IsReplaced) && File.Exists("/bin/sh")
             ? KeptIn(start, File.ReadAllBytes("/proc/self/environ"))
             : start;
 
-    /// <summary>As the other, with the environment as it was given: each variable, and a zero behind it.</summary>
+    /// <summary>Wraps the start, given the raw environment, in which each variable ends with a zero byte.</summary>
     internal static ProcessStartInfo KeptIn(ProcessStartInfo start, ReadOnlySpan<byte> given)
     {
         var script = new StringBuilder();

@@ -1,13 +1,14 @@
 namespace RaftCluster.Cli;
 
-/// <summary>Files that people name on the command line.</summary>
+/// <summary>Opens the input files that the command line names.</summary>
 internal static class InputFile
 {
-    /// <summary>The file's name: <c>@file</c>, as values have it, means the file too, unless there is one that is called so.</summary>
+    /// <summary>Resolves a file name. <c>@file</c> also means the file, unless one has exactly that name.</summary>
     internal static string Named(string name) => name.StartsWith('@') && !File.Exists(name) && File.Exists(name[1..]) ? name[1..] : name;
 
     /// <summary>
-    /// Opens it. A named pipe waits for its writer, here and at each read, and can be given up meanwhile.
+    /// Opens a file. A named pipe blocks here and on each read until its writer is ready, and both waits can be
+    /// cancelled.
     /// </summary>
     /// <exception cref="IOException">It is a folder, or can't be read.</exception>
     internal static async Task<Stream> OpenAsync(string name, CancellationToken cancellation)

@@ -3,13 +3,15 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Text as <see cref="TextFile"/> reads it, for what may be longer than the memory.</summary>
+/// <summary>
+/// Decodes text as <see cref="TextFile"/> does, but as a stream, for input that may not fit in memory.
+/// </summary>
 internal static class InputText
 {
-    /// <summary>The text in UTF-8, read as it is asked for.</summary>
+    /// <summary>Returns a stream of the text in UTF-8.</summary>
     /// <param name="file">The file's bytes.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="InvalidDataException">It is no text.</exception>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="InvalidDataException">The input is not text.</exception>
     internal static async Task<Stream> Utf8Async(Stream file, CancellationToken cancellation)
     {
         var first = new byte[4];

@@ -8,15 +8,15 @@ namespace RaftCluster.Cli;
 /// <summary>A value from the command line, standard input or a file.</summary>
 internal static class InputValue
 {
-    /// <summary>More than this no node takes, whatever its --max-value is.</summary>
+    /// <summary>The maximum size that any node accepts, whatever its --max-value is.</summary>
     private const int Longest = 4 << 20;
 
     private static readonly JsonDocumentOptions _asPeopleWrite =
         new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
 
-    /// <summary>The argument that says where it is from.</summary>
-    /// <param name="name">What it is called.</param>
-    /// <param name="what">What it is, as a sentence begins.</param>
+    /// <summary>Creates the argument that gives a value or its source.</summary>
+    /// <param name="name">The argument's name.</param>
+    /// <param name="what">Its description, for the start of the help text.</param>
     internal static ValueArgument Argument(string name, string what) => new(name)
     {
         Description = $"{what}: text, '-' for standard input (also when left out), '@file' for a file's bytes, '@@…' for text that begins with '@'.",
@@ -31,7 +31,7 @@ internal static class InputValue
         var read = await ReadAsync(context.Terminal, stated ?? "-", context.Cancellation);
         if (stated is null && read.Bytes.Length == 0)
         {
-            // Also with --json, which may be the very value that was taken for an option.
+            // Warn even with --json, which may itself be the value that was mistaken for an option.
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: the {argument.Name} is empty, as standard input was; '' or '-' says that you mean it. "
                 + $"A {argument.Name} that begins with a dash goes after '--'.");
@@ -40,8 +40,10 @@ internal static class InputValue
         return read;
     }
 
-    /// <summary>Reads it; text of the command line has a type, bytes of elsewhere have none.</summary>
-    /// <exception cref="TooLargeException">It is longer than any node takes.</exception>
+    /// <summary>
+    /// Reads a value. Text from the command line has a content type, and bytes from elsewhere have none.
+    /// </summary>
+    /// <exception cref="TooLargeException">The value is larger than any node accepts.</exception>
     internal static async Task<(byte[] Bytes, string? Type)> ReadAsync(Terminal terminal, string value, CancellationToken cancellation)
     {
         if (value == "-")
@@ -63,8 +65,8 @@ internal static class InputValue
         return (Encoding.UTF8.GetBytes(value.StartsWith('@') ? value[1..] : value), "text/plain; charset=utf-8");
     }
 
-    /// <summary>Reads it as a JSON object, so that a slip is told with its place before anything is sent.</summary>
-    /// <exception cref="ArgumentException">It is none.</exception>
+    /// <summary>Reads a JSON object, and reports a syntax error with its position before anything is sent.</summary>
+    /// <exception cref="ArgumentException">The value is not a JSON object.</exception>
     internal static async Task<byte[]> ReadObjectAsync(Terminal terminal, string value, string what, CancellationToken cancellation)
     {
         var (bytes, type) = await ReadAsync(terminal, value, cancellation);
@@ -73,7 +75,8 @@ internal static class InputValue
     }
 
     /// <summary>
-    /// As <see cref="ReadObjectAsync"/>, from a file; <c>-</c> is standard input, and JSON is itself.
+    /// Like <see cref="ReadObjectAsync"/>, for an argument that names a file. <c>-</c> is standard input, and inline
+    /// JSON is also accepted.
     /// </summary>
     internal static async Task<byte[]> ReadObjectFileAsync(Terminal terminal, string file, string what, CancellationToken cancellation)
     {
@@ -108,7 +111,9 @@ internal static class InputValue
         }
     }
 
-    /// <summary>JSON as nodes read it. What has neither comments nor trailing commas stays as it is.</summary>
+    /// <summary>
+    /// Removes comments and trailing commas, which nodes reject. JSON without them is returned unchanged.
+    /// </summary>
     private static byte[] Strict(byte[] bytes, JsonElement json)
     {
         try
@@ -160,12 +165,12 @@ internal static class InputValue
     };
 }
 
-/// <summary>Somebody stopped the command while it waited for its input: nothing was sent.</summary>
+/// <summary>The command was interrupted while it waited for input. Nothing was sent.</summary>
 internal sealed class InputStoppedException(string input, Exception inner)
     : Exception($"interrupted while it waited for {input}: nothing was sent", inner);
 
-/// <summary>A command's last argument, which standard input stands in for.</summary>
+/// <summary>A command's last argument, which defaults to standard input.</summary>
 internal sealed class ValueArgument(string name) : Argument<string?>(name);
 
-/// <summary>Input is longer than any node takes: nothing was sent.</summary>
+/// <summary>The input is larger than any node accepts. Nothing was sent.</summary>
 internal sealed class TooLargeException(string message) : Exception(message);

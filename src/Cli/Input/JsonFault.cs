@@ -3,10 +3,12 @@ using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What is wrong with JSON, as people count lines, and without the parser's own words for programmers.</summary>
+/// <summary>
+/// Formats a JSON syntax error for users, with one-based positions and without the parser's advice for programmers.
+/// </summary>
 internal static class JsonFault
 {
-    /// <summary>Says it: <c>line 3, character 12: …</c>.</summary>
+    /// <summary>Returns a message such as <c>line 3, byte 12, …</c>.</summary>
     internal static string Of(JsonException malformed)
     {
         var what = malformed.Message;

@@ -3,10 +3,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Files and folders that people name for a command to make.</summary>
+/// <summary>Validates the paths of files and folders that a command is to create.</summary>
 internal static class OutputPath
 {
-    /// <summary>Refuses a path with a slip in it, unless it is there already.</summary>
+    /// <summary>Rejects a path that looks mistyped, unless it already exists.</summary>
     internal static void Check(SymbolResult given)
     {
         if (given.Tokens is [{ Value: var path }] && !Path.Exists(path) && PathText.Doubt(path) is { } doubt)

@@ -1,6 +1,6 @@
 namespace RaftCluster.Cli;
 
-/// <summary>Bytes that were read already, and then the rest of where they came from.</summary>
+/// <summary>A stream that returns bytes that were already read, followed by the rest of their source.</summary>
 internal sealed class PrefixedStream(ReadOnlyMemory<byte> first, Stream rest) : Stream
 {
     private ReadOnlyMemory<byte> _first = first;

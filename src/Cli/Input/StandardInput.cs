@@ -1,8 +1,8 @@
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Standard input or a named pipe, which can be given up: a read of a terminal or a pipe waits for whoever writes, and
-/// knows nothing of Ctrl-C. What it reads after that is lost, and the process ends.
+/// Standard input or a named pipe, with cancellable reads. The underlying read blocks and ignores Ctrl-C, so it runs on
+/// another thread. Data that it reads after cancellation is lost, but the process is ending then.
 /// </summary>
 /// <param name="input">The runtime's own stream; null when this process was given none.</param>
 internal sealed class StandardInput(Stream? input) : Stream
@@ -27,7 +27,7 @@ internal sealed class StandardInput(Stream? input) : Stream
     }
 
     /// <inheritdoc/>
-    /// <exception cref="IOException">Nobody gave this process an input.</exception>
+    /// <exception cref="IOException">Standard input is closed.</exception>
     public override int Read(Span<byte> buffer) => input is not null
         ? input.Read(buffer)
         : throw new IOException("standard input is closed: name a value, '@file', or '</dev/null' for an empty one.");

@@ -3,11 +3,11 @@ using System.Text;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What is wrong with bytes that are to be text.</summary>
+/// <summary>Formats errors about input that is not valid text.</summary>
 internal static class TextFault
 {
-    /// <summary>Names the first byte that is not UTF-8, its line, and the way out.</summary>
-    /// <param name="bytes">What is not.</param>
+    /// <summary>Describes the first byte that is not UTF-8, its line, and how to fix it.</summary>
+    /// <param name="bytes">The invalid bytes.</param>
     /// <param name="line">The line on which they begin, from 1.</param>
     internal static string NotUtf8(ReadOnlySpan<byte> bytes, long line = 1)
     {

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The files that a process is given at its start.</summary>
+/// <summary>Direct access to the standard file descriptors.</summary>
 internal static partial class Descriptors
 {
     internal const int Input = 0;
@@ -18,13 +18,17 @@ internal static partial class Descriptors
     private const short POLLOUT = 4;
 
     /// <summary>
-    /// Whether somebody gave it. When it was closed at the start, as by <c>&lt;&amp;-</c>, the runtime's own first file has its number, and must be
-    /// neither read nor written. That one is closed for programs that are started, as none that was given can be.
+    /// Whether a descriptor was inherited. If it was closed at startup, as by <c>&lt;&amp;-</c>, one of the runtime's
+    /// files has its number, and must be neither read nor written. Such a file is close-on-exec, which an inherited one
+    /// can't be.
     /// </summary>
     internal static bool IsGiven(int descriptor) =>
         OperatingSystem.IsWindows() || (Control(descriptor, F_GETFD) is >= 0 and var flags && (flags & FD_CLOEXEC) == 0);
 
-    /// <summary>Whether it is a pipe or a file, and no terminal, socket or device. Only Linux tells.</summary>
+    /// <summary>
+    /// Whether a descriptor is a pipe or a file, rather than a terminal, socket or device. Always false except on
+    /// Linux.
+    /// </summary>
     internal static bool IsPipeOrFile(int descriptor) =>
         OperatingSystem.IsLinux()
         && IsGiven(descriptor)
@@ -32,8 +36,8 @@ internal static partial class Descriptors
         && !target.StartsWith("/dev/", StringComparison.Ordinal)
         && !target.StartsWith("socket:", StringComparison.Ordinal);
 
-    /// <summary>Writes all of it.</summary>
-    /// <returns>Whether somebody reads there: false when the reader has left.</returns>
+    /// <summary>Writes all bytes.</summary>
+    /// <returns>False if the reader has closed the pipe.</returns>
     /// <exception cref="IOException">It can't be written, as to a full disk.</exception>
     internal static unsafe bool TryWrite(int descriptor, ReadOnlySpan<byte> bytes)
     {

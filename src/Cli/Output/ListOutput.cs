@@ -8,14 +8,14 @@ namespace RaftCluster.Cli;
 /// <param name="headings">The headings. One that begins with '&gt;' is that of a column of numbers.</param>
 internal sealed class ListOutput(CommandContext context, string things, params string[] headings)
 {
-    /// <summary>A long list is drawn in tables of so many rows, so that it never has to be in memory whole.</summary>
+    /// <summary>A long list is drawn in tables of this many rows, so that it need not fit in memory.</summary>
     private const int Page = 500;
 
     private readonly List<string[]> _rows = [];
     private bool _isEmpty = true;
 
     /// <summary>Adds a row.</summary>
-    /// <param name="cells">What a person sees.</param>
+    /// <param name="cells">The cells for a terminal.</param>
     /// <param name="line">What a pipe gets, if that is not the cells with tabs between them.</param>
     internal void Add(string[] cells, string? line = null)
     {
@@ -48,7 +48,7 @@ internal sealed class ListOutput(CommandContext context, string things, params s
         }
     }
 
-    /// <summary>Takes from the widest column until all fit; no heading is cut.</summary>
+    /// <summary>Narrows the widest column until all fit, without cutting a heading.</summary>
     private static void Narrow(int[] widths, string[] names, int room)
     {
         for (var over = widths.Sum() - room; over > 0; over--)

@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 /// <summary>Numbers in tables.</summary>
 internal static class Numbers
 {
-    /// <summary>Adds columns that are aligned as numbers are.</summary>
+    /// <summary>Adds right-aligned columns.</summary>
     internal static Table AddNumbers(this Table table, params ReadOnlySpan<string> names)
     {
         foreach (var name in names)
@@ -17,6 +17,6 @@ internal static class Numbers
         return table;
     }
 
-    /// <summary>A number as a table shows it: a dash when it is not known.</summary>
+    /// <summary>Formats a number for a table, or a dash if it is unknown.</summary>
     internal static string Show(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "-";
 }

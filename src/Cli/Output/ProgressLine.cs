@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftCluster.Cli;
 
-/// <summary>One line that a person sees changing while something takes long.</summary>
+/// <summary>A terminal line that is rewritten to show the progress of a long operation.</summary>
 internal sealed class ProgressLine(Terminal terminal)
 {
     private static readonly TimeSpan _every = TimeSpan.FromMilliseconds(250);
@@ -11,8 +11,8 @@ internal sealed class ProgressLine(Terminal terminal)
     private readonly long _begun = terminal.Time.GetTimestamp();
     private long _shown;
 
-    /// <summary>Shows how far it is, if it is time for that.</summary>
-    /// <param name="text">Makes the line of the seconds since the beginning, which are more than 0.</param>
+    /// <summary>Updates the line, at most four times a second.</summary>
+    /// <param name="text">Builds the text from the elapsed seconds, which are always above 0.</param>
     internal void Show(Func<double, FormattableString> text)
     {
         if (!terminal.IsInteractive || (Volatile.Read(ref _shown) is var shown and not 0 && terminal.Time.GetElapsedTime(shown) < _every))
@@ -30,7 +30,7 @@ internal sealed class ProgressLine(Terminal terminal)
 
     /// <summary>Waits for work that reports nothing itself, and shows what it does and for how long.</summary>
     /// <param name="work">The work.</param>
-    /// <param name="doing">Says how far it is.</param>
+    /// <param name="doing">Returns the progress text.</param>
     internal async Task<T> WhileAsync<T>(Task<T> work, Func<string> doing)
     {
         var width = 0;
@@ -49,7 +49,7 @@ internal sealed class ProgressLine(Terminal terminal)
         return await work;
     }
 
-    /// <summary>Shows the last state, if any was shown, and leaves the line.</summary>
+    /// <summary>Shows the final state, if any progress was shown, and ends the line.</summary>
     internal void End(Func<double, FormattableString> text)
     {
         if (Interlocked.Exchange(ref _shown, 0) != 0)
@@ -59,7 +59,7 @@ internal sealed class ProgressLine(Terminal terminal)
         }
     }
 
-    /// <summary>Leaves the line.</summary>
+    /// <summary>Ends the line.</summary>
     internal void End()
     {
         if (_shown != 0)

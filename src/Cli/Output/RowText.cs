@@ -5,7 +5,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>A row for people and for programs.</summary>
+/// <summary>Formats rows for terminals, scripts and JSON output.</summary>
 internal static class RowText
 {
     /// <summary>A row as a JSON line: its value as text when it is UTF-8, else as base64.</summary>
@@ -28,7 +28,7 @@ internal static class RowText
             (long?)row.TimeLeft?.TotalMilliseconds);
     }
 
-    /// <summary>A key as text alone: what is no text in it can't be told from other such keys.</summary>
+    /// <summary>Converts a key to valid text. This is lossy for bytes that are not UTF-8.</summary>
     internal static string Shown(string key) => KeyText.HasBytes(key) ? Encoding.UTF8.GetString(KeyText.ToBytes(key)) : key;
 
     /// <summary>A table's row as a JSON line: its value is the JSON it is.</summary>
@@ -45,7 +45,7 @@ internal static class RowText
         row.Conflicts > 0 ? row.Conflicts : null,
         (long?)row.TimeLeft?.TotalMilliseconds);
 
-    /// <summary>When a row goes, for people: <c>in 42s, with lease 17</c>; empty for one that stays.</summary>
+    /// <summary>Formats a row's expiry, such as <c>in 42s, with lease 17</c>; empty if it has none.</summary>
     internal static string Expiry(Row row) => string.Join(", ", ((string?[])
     [
         row.TimeLeft is { } left ? $"in {Durations.Short(left)}" : null,
@@ -54,20 +54,23 @@ internal static class RowText
             : null,
     ]).OfType<string>());
 
-    /// <summary>Tells a person when a row goes. Programs get the value alone.</summary>
+    /// <summary>Prints a row's expiry on a terminal. A pipe gets only the value.</summary>
     internal static Task SayExpiryAsync(Terminal terminal, Row row) =>
         terminal.IsInteractive && Expiry(row) is { Length: > 0 } expiry
         ? terminal.Error.WriteLineAsync($"expires {expiry}")
         : Task.CompletedTask;
 
-    /// <summary>JSON as it is, with all digits of its numbers.</summary>
+    /// <summary>Parses JSON, preserving all digits of its numbers.</summary>
     internal static JsonElement Parsed(ReadOnlyMemory<byte> json)
     {
         using var document = JsonDocument.Parse(json);
         return document.RootElement.Clone();
     }
 
-    /// <summary>A value on one line, at most so many characters: control characters escaped, binary as its size.</summary>
+    /// <summary>
+    /// Formats a value as one line of limited length. Control characters are escaped, and binary data is shown as its
+    /// size.
+    /// </summary>
     internal static string Preview(ReadOnlyMemory<byte> value, int most, bool isJson)
     {
         if (!Utf8.IsValid(value.Span))
@@ -75,12 +78,12 @@ internal static class RowText
             return $"({value.Length} bytes)";
         }
 
-        // JSON has its escapes already: doubled, they would stand for another text.
+        // JSON is already escaped, and escaping it again would change its meaning.
         var text = Encoding.UTF8.GetString(value.Span);
         return Shortened(isJson ? text : Escaped(text), most);
     }
 
-    /// <summary>At most so many characters of a line, and no half of one.</summary>
+    /// <summary>Truncates a line without splitting a surrogate pair.</summary>
     internal static string Shortened(string line, int most)
     {
         if (line.Length <= most)
@@ -91,13 +94,17 @@ internal static class RowText
         return string.Concat(line.AsSpan(0, char.IsLowSurrogate(line[most - 1]) ? most - 2 : most - 1), "…");
     }
 
-    /// <summary>A value as one field of a tab separated line, from which it can be had back: binary as <c>base64:…</c>.</summary>
+    /// <summary>
+    /// Formats a value losslessly as a field of a tab-separated line. Binary data becomes <c>base64:…</c>.
+    /// </summary>
     internal static string Field(ReadOnlyMemory<byte> value) => Utf8.IsValid(value.Span)
         ? Escaped(Encoding.UTF8.GetString(value.Span))
         : "base64:" + Convert.ToBase64String(value.Span);
 
-    /// <summary>Text without what would steer a terminal: control characters, and those that turn text round.</summary>
-    /// <param name="text">What somebody wrote.</param>
+    /// <summary>
+    /// Escapes the characters that could control a terminal: control characters and bidirectional overrides.
+    /// </summary>
+    /// <param name="text">The untrusted text.</param>
     /// <param name="keepsLines">Whether line ends and tabs stay.</param>
     internal static string Printable(string text, bool keepsLines = false) =>
         string.Concat(text.Select(letter => letter switch
@@ -112,7 +119,7 @@ internal static class RowText
     internal static string Shown(Terminal terminal, string text) =>
         terminal.IsInteractive ? Printable(text, keepsLines: true) : text;
 
-    /// <summary>Text on one line; of a key, bytes that are no text as <c>\xff</c>.</summary>
+    /// <summary>Escapes text to fit on one line. A key's non-UTF-8 bytes become <c>\xff</c>.</summary>
     internal static string Escaped(string text)
     {
         var line = new StringBuilder(text.Length);

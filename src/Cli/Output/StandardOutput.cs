@@ -3,8 +3,8 @@ using System.Text;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Standard output, or where failures are told. Whoever reads it may leave before its end, as <c>head</c> does; the runtime's own streams
-/// don't tell.
+/// Standard output or standard error as a stream that detects when its reader has gone, as after <c>head</c>. The
+/// runtime's streams hide that.
 /// </summary>
 internal sealed class StandardOutput : Stream
 {
@@ -13,10 +13,10 @@ internal sealed class StandardOutput : Stream
 
     private StandardOutput(int descriptor, Stream? windows) => (_descriptor, _windows) = (descriptor, windows);
 
-    /// <summary>Whether nobody reads it any more, or ever did. What is written to it then goes nowhere.</summary>
+    /// <summary>Whether the stream is closed or its reader has gone. Writes are then discarded.</summary>
     internal bool IsUnread { get; private set; }
 
-    /// <summary>What happens to what nobody gets.</summary>
+    /// <summary>How undeliverable output is handled.</summary>
     private Loss Loss { get; init; }
 
     /// <inheritdoc/>
@@ -38,16 +38,16 @@ internal sealed class StandardOutput : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Opens it.</summary>
-    /// <param name="descriptor">Which of the two.</param>
-    /// <param name="loss">What happens to what nobody gets.</param>
+    /// <summary>Opens the stream.</summary>
+    /// <param name="descriptor">The file descriptor of standard output or standard error.</param>
+    /// <param name="loss">How undeliverable output is handled.</param>
     internal static StandardOutput Open(int descriptor, Loss loss)
     {
         var windows = !OperatingSystem.IsWindows() ? null : descriptor == Descriptors.Output ? Console.OpenStandardOutput() : Console.OpenStandardError();
         return new StandardOutput(descriptor, windows) { Loss = loss, IsUnread = !Descriptors.IsGiven(descriptor) };
     }
 
-    /// <summary>Text to it, at once.</summary>
+    /// <summary>Returns a text writer that flushes after each write.</summary>
     internal TextWriter AsText() =>
         TextWriter.Synchronized(new StreamWriter(this, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true });
 
@@ -113,21 +113,21 @@ internal sealed class StandardOutput : Stream
     public override void SetLength(long value) => throw new NotSupportedException();
 }
 
-/// <summary>What happens when somebody is not there to read, or a disk is full.</summary>
+/// <summary>How to handle output that can't be delivered because the reader has gone or the disk is full.</summary>
 internal enum Loss
 {
-    /// <summary>Nothing: there is no one left to tell.</summary>
+    /// <summary>Ignore both, because there is nowhere left to report them.</summary>
     Ignored,
 
-    /// <summary>A full disk is told. A reader who leaves has what he wants.</summary>
+    /// <summary>Report a full disk. A reader that has gone is not an error.</summary>
     Told,
 
-    /// <summary>Both are told: the bytes are worth nothing unless all of them arrive.</summary>
+    /// <summary>Report both, because the output is useless unless it is complete.</summary>
     Fatal,
 }
 
-/// <summary>What a command was to print can't be written. What it did before stays done.</summary>
+/// <summary>A command's output can't be written. Its earlier effects remain.</summary>
 internal class OutputException(string message, Exception? inner) : IOException(message, inner);
 
-/// <summary>Whoever read what a command prints has left.</summary>
+/// <summary>The reader of a command's output has closed the pipe.</summary>
 internal sealed class ReaderLeftException(string message) : OutputException(message, inner: null);

@@ -3,10 +3,12 @@ using Spectre.Console.Rendering;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Tables that can be read however wide a terminal is: none breaks an address that somebody wants to copy.</summary>
+/// <summary>Fits tables to the terminal's width, so that addresses are not wrapped and can be copied.</summary>
 internal static class Tables
 {
-    /// <summary>The first of these tables that the terminal has room for, without its lines when it only fits so; else the last one.</summary>
+    /// <summary>
+    /// Returns the first table that fits the terminal, without borders if necessary, or else the last one.
+    /// </summary>
     /// <param name="canvas">The terminal.</param>
     /// <param name="tables">The same rows, with ever fewer columns.</param>
     internal static Table Fitting(this IAnsiConsole canvas, params ReadOnlySpan<Table> tables)

@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>A cluster of node processes on this machine, from its start to its end.</summary>
+/// <summary>Starts, supervises and stops the node processes of <c>raftctl up</c>.</summary>
 internal sealed class Cluster : IAsyncDisposable
 {
     private static readonly TimeSpan _lookEvery = TimeSpan.FromMilliseconds(500);
@@ -42,7 +42,7 @@ internal sealed class Cluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until a leader serves, and all nodes do or have had their time.</summary>
+    /// <summary>Waits until a leader is ready, and the other nodes are ready or have timed out.</summary>
     /// <exception cref="UpRefusedException">A node ended, or there was no leader before the deadline.</exception>
     internal async Task<string> BecomeReadyAsync(TimeSpan timeLimit, CancellationToken stop)
     {
@@ -70,13 +70,13 @@ internal sealed class Cluster : IAsyncDisposable
                     $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: {_layout.Nodes[0].Log} and its siblings.");
             }
 
-            // An end is news at once; otherwise look again soon.
+            // Wake at once if a node exits, and otherwise poll again soon.
             _ = await Task.WhenAny([Task.Delay(_lookEvery / 2, _time, stop), .. _keepers.Select(keeper => keeper.Process.Exited)]);
             stop.ThrowIfCancellationRequested();
         }
     }
 
-    /// <summary>Keeps the nodes running and tells what happens, until asked to stop.</summary>
+    /// <summary>Keeps the nodes running and publishes events, until cancelled.</summary>
     internal async Task KeepAsync(string leader, CancellationToken stop)
     {
         var keeping = Task.WhenAll(_keepers.Select(keeper => keeper.KeepAsync(stop)));
@@ -94,7 +94,7 @@ internal sealed class Cluster : IAsyncDisposable
             await stop;
             if (++stopped == (_keepers.Count / 2) + 1)
             {
-                // Without a majority there is nobody left to hand over to, or to commit with.
+                // Without a majority, the remaining nodes can neither transfer leadership nor commit.
                 _keepers.ForEach(keeper => keeper.Hurry());
             }
         }
@@ -133,7 +133,7 @@ internal sealed class Cluster : IAsyncDisposable
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // Asked to stop: the nodes are stopped by whoever disposes of this.
+            // Cancelled. DisposeAsync stops the nodes.
         }
     }
 
@@ -174,7 +174,7 @@ internal sealed class Cluster : IAsyncDisposable
             }
             catch (RaftClusterException)
             {
-                // It does not answer, or not yet: that is what the null says.
+                // The node is not responding, so its status stays null.
             }
         }
 

@@ -8,13 +8,13 @@ namespace RaftCluster.Cli.Up;
 /// <summary>One node of a cluster on this machine.</summary>
 internal sealed record NodePlace(string Id, Uri Http, string Peer, string Data)
 {
-    /// <summary>What its process said.</summary>
+    /// <summary>The path of the node's log file.</summary>
     internal string Log => Path.Combine(Data, "node.log");
 
     internal int PeerPort => int.Parse(Peer.AsSpan(Peer.LastIndexOf(':') + 1), CultureInfo.InvariantCulture);
 }
 
-/// <summary>What is asked for on the command line; null where nothing was said.</summary>
+/// <summary>The layout options from the command line; null where not specified.</summary>
 internal sealed record LayoutWish(string Folder, int? Nodes, int? HttpPort, int? PeerPort)
 {
     /// <summary>The cluster's name among sites; it is kept in the cluster, not in the folder's layout.</summary>
@@ -22,8 +22,8 @@ internal sealed record LayoutWish(string Folder, int? Nodes, int? HttpPort, int?
 }
 
 /// <summary>
-/// Which nodes a folder holds, kept in its <c>raftctl.json</c>, so that a second <c>up</c> continues the same cluster.
-/// The cluster's name is random: nodes of two folders never take each other for members.
+/// The nodes of a data folder, stored in its <c>raftctl.json</c> so that a second <c>up</c> resumes the same cluster.
+/// The cluster's name is random, so nodes of two folders never mistake each other for members.
 /// </summary>
 internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArray<NodePlace> Nodes)
 {
@@ -41,8 +41,10 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
     internal string Members =>
         string.Join(',', Nodes.Select(node => $"{node.Id}={node.Http.GetLeftPart(UriPartial.Authority)}/{node.Peer}"));
 
-    /// <summary>Reads what the folder holds, or thinks of a new cluster for it, which <see cref="Save"/> then lays out.</summary>
-    /// <exception cref="UpRefusedException">The folder is of something else, or of another layout.</exception>
+    /// <summary>Reads the folder's layout, or plans a new one that <see cref="Save"/> then writes.</summary>
+    /// <exception cref="UpRefusedException">
+    /// The folder has other content, or a layout that contradicts the options.
+    /// </exception>
     internal static ClusterLayout Open(LayoutWish wish)
     {
         var folder = Path.GetFullPath(wish.Folder);
@@ -65,13 +67,13 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         return New(folder, wish) with { Site = wish.Site };
     }
 
-    /// <summary>Writes down what the folder holds.</summary>
+    /// <summary>Writes the layout file.</summary>
     internal void Save()
     {
         var content = new LayoutFile(
             Format, Cluster, [.. Nodes.Select(node => new LayoutNode(node.Id, node.Http.GetLeftPart(UriPartial.Authority), node.Peer))]);
         var file = Path.Combine(Folder, FileName);
-        // Written aside and renamed: half a file would make the folder unusable.
+        // Write and then rename, because a partial file would make the folder unusable.
         var aside = file + ".new";
         File.WriteAllBytes(aside, JsonSerializer.SerializeToUtf8Bytes(content, CliJson.Default.LayoutFile));
         File.Move(aside, file, overwrite: true);

@@ -2,7 +2,9 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>One <c>up</c> a folder: held by the process, so a killed one leaves nothing locked.</summary>
+/// <summary>
+/// Allows only one <c>up</c> per folder. The lock is an open file, so a killed process leaves nothing locked.
+/// </summary>
 internal sealed class FolderLock : IDisposable
 {
     internal const string FileName = "raftctl.lock";

@@ -3,7 +3,9 @@ using System.Threading.Channels;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>One JSON line a state change. The first tells that the cluster is ready, unless it never became so.</summary>
+/// <summary>
+/// Prints one JSON line per state change. The first reports that the cluster is ready, unless it never became ready.
+/// </summary>
 internal sealed class JsonReporter(Terminal terminal) : UpReporter
 {
     internal override async Task TellAsync(ChannelReader<UpEvent> events)

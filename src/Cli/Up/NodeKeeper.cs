@@ -3,7 +3,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>Keeps one node running: starts it, and starts it again when it ends, ever later while it keeps ending soon.</summary>
+/// <summary>
+/// Supervises one node process. It restarts the node when it exits, with a growing delay while it keeps exiting soon
+/// after its start.
+/// </summary>
 internal sealed class NodeKeeper(
     NodePlace place, Func<NodeProcess> start, bool restarts, ChannelWriter<UpEvent> events, TimeProvider time) : IDisposable
 {
@@ -12,7 +15,8 @@ internal sealed class NodeKeeper(
     private static readonly TimeSpan _soon = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Ctrl-C reaches the nodes as well as this process, in any order: an end just before the wish to stop is part of it.
+    /// Ctrl-C reaches the nodes and this process in any order, so an exit just before the stop request counts as part
+    /// of it.
     /// </summary>
     private static readonly TimeSpan _grace = TimeSpan.FromMilliseconds(100);
 
@@ -37,7 +41,9 @@ internal sealed class NodeKeeper(
 
     internal int Restarts { get; private set; }
 
-    /// <summary>Ends when the node stays down or the stop was asked for; the process may then still run.</summary>
+    /// <summary>
+    /// Completes when the node stays down or a stop is requested. The process may then still be running.
+    /// </summary>
     internal async Task KeepAsync(CancellationToken stop)
     {
         var soon = 0;
@@ -82,7 +88,10 @@ internal sealed class NodeKeeper(
         }
     }
 
-    /// <summary>Asks the process to stop, and kills it when it has not by <paramref name="bound"/> or in a hurry.</summary>
+    /// <summary>
+    /// Asks the process to stop, and kills it after <paramref name="bound"/> or when <paramref name="hurry"/> is
+    /// cancelled.
+    /// </summary>
     internal async Task StopAsync(TimeSpan bound, CancellationToken hurry)
     {
         NodeProcess process;
@@ -106,7 +115,7 @@ internal sealed class NodeKeeper(
         }
     }
 
-    /// <summary>Cuts short what the process waits for in its stop.</summary>
+    /// <summary>Tells the stopping process not to wait any longer.</summary>
     internal void Hurry() => Process.Hurry();
 
     public void Dispose() => Process.Dispose();

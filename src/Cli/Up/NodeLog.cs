@@ -12,7 +12,7 @@ internal static class NodeLog
             File.Move(path, path + ".old", overwrite: true);
         }
 
-        // No buffer: a line that was said is there to be read at once.
+        // Unbuffered, so that each line can be read at once.
         return new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
     }
 }

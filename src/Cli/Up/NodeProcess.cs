@@ -4,10 +4,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>One running node: its process, what it says into its log file, and its end.</summary>
+/// <summary>A running node process, whose output is copied to its log file.</summary>
 internal sealed class NodeProcess : IDisposable
 {
-    /// <summary>How the node begins the line that says why it ends.</summary>
+    /// <summary>The prefix of the line in which the node reports why it exits.</summary>
     private const string LastLine = "raftcluster-node: ";
 
     private readonly Process _process;
@@ -27,13 +27,13 @@ internal sealed class NodeProcess : IDisposable
     /// <summary>When it was started, as <see cref="TimeProvider.GetTimestamp"/>.</summary>
     internal long StartedAt { get; }
 
-    /// <summary>Its exit code, once it is gone and all it said is in its log.</summary>
+    /// <summary>The exit code, available once the process has exited and its output is in the log.</summary>
     internal Task<int> Exited { get; }
 
-    /// <summary>Whether it has answered a request.</summary>
+    /// <summary>Whether the node has responded to any request.</summary>
     internal bool HasAnswered { get; set; }
 
-    /// <summary>Why it ended, if it said so.</summary>
+    /// <summary>The reason for its exit, if the node printed one.</summary>
     internal string? LastWords => _lastWords;
 
     /// <exception cref="UpRefusedException">The process can't be started.</exception>
@@ -54,12 +54,12 @@ internal sealed class NodeProcess : IDisposable
     }
 
     /// <summary>
-    /// Asks it to stop cleanly, by the end of its standard input. Not by a signal: Ctrl-C has sent it one already, and
-    /// a second one means to it that it must hurry.
+    /// Requests a clean stop by closing standard input. A signal would not do: Ctrl-C has already sent one, and a
+    /// second forces an immediate stop.
     /// </summary>
     internal void AskToStop() => _process.StandardInput.Close();
 
-    /// <summary>Asks it again, which means that it must not wait for anything.</summary>
+    /// <summary>Sends SIGTERM as a second stop request, which makes the node stop without waiting.</summary>
     internal void Hurry()
     {
         if (!OperatingSystem.IsWindows() && !Exited.IsCompleted)

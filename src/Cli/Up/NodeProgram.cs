@@ -55,7 +55,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
         return start;
     }
 
-    /// <summary>A start with raftctl's own input and output.</summary>
+    /// <summary>Creates start information that inherits raftctl's standard streams.</summary>
     internal ProcessStartInfo Start(IEnumerable<string> arguments)
     {
         var start = new ProcessStartInfo(FileName) { UseShellExecute = false };
@@ -80,7 +80,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
             return Environment.ProcessPath;
         }
 
-        // The runtime lies in <root>/shared/Microsoft.NETCore.App/<version>/, and its host in <root>.
+        // The runtime is in <root>/shared/Microsoft.NETCore.App/<version>/, and its host in <root>.
         var host = Path.GetFullPath(Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "..", "..", "..", name));
         return File.Exists(host) ? host : null;
     }

@@ -10,10 +10,10 @@ internal static class ProcessEnd
     private const int Corrupt = 7;
     private const int Removed = 9;
 
-    /// <summary>Whether starting it again, with nothing changed, ends the same way.</summary>
+    /// <summary>Whether a restart would fail in the same way.</summary>
     internal static bool IsHopeless(int exitCode) => exitCode is Usage or DataFolder or Corrupt or Removed;
 
-    /// <summary>In words: the node's own last line where it left one.</summary>
+    /// <summary>Describes an exit, with the node's own message if it printed one.</summary>
     internal static string Describe(int exitCode, string? lastWords) => (exitCode, lastWords) switch
     {
         // A process that a signal ended had no chance to say why.

@@ -3,7 +3,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>What happens while a cluster is up.</summary>
+/// <summary>An event of a cluster that <c>raftctl up</c> runs.</summary>
 internal abstract record UpEvent
 {
     private UpEvent()
@@ -19,7 +19,7 @@ internal abstract record UpEvent
     /// <summary>There is no leader any more.</summary>
     internal sealed record LeaderLost : UpEvent;
 
-    /// <summary>A node's process ended though nobody asked it to.</summary>
+    /// <summary>A node's process exited unexpectedly.</summary>
     internal sealed record Exited(string Node, int Pid, int ExitCode, string? LastWords) : UpEvent
     {
         internal string Reason => ProcessEnd.Describe(ExitCode, LastWords);
@@ -40,7 +40,7 @@ internal abstract record UpEvent
     /// <summary>No node runs any more.</summary>
     internal sealed record Stopped : UpEvent;
 
-    /// <summary>How the nodes are, now.</summary>
+    /// <summary>The current state of all nodes.</summary>
     internal sealed record Seen(ImmutableArray<NodeState> Nodes) : UpEvent;
 }
 
@@ -63,8 +63,8 @@ internal enum Phase
 /// <param name="Phase">What the process does.</param>
 /// <param name="Restarts">How often it was started again.</param>
 /// <param name="Uptime">How long the process has run.</param>
-/// <param name="Status">What it says of itself; null when it does not answer.</param>
+/// <param name="Status">The node's status; null if it does not respond.</param>
 /// <param name="Ready">Whether it serves.</param>
-/// <param name="HasAnswered">Whether this process has ever answered: until then it starts.</param>
+/// <param name="HasAnswered">Whether this process has ever responded. Until then it counts as starting.</param>
 internal sealed record NodeState(
     NodePlace Place, int Pid, Phase Phase, int Restarts, TimeSpan Uptime, ClusterStatus? Status, bool Ready, bool HasAnswered);

@@ -1,4 +1,4 @@
 namespace RaftCluster.Cli.Up;
 
-/// <summary>Something on this machine keeps the cluster from being started; the message is one line that says what.</summary>
+/// <summary>A local problem prevents the cluster from starting. The message describes it in one line.</summary>
 internal sealed class UpRefusedException(string message) : Exception(message);

@@ -2,13 +2,13 @@ using System.Threading.Channels;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>Tells what happens to a cluster, in the order in which it happened.</summary>
+/// <summary>Reports a cluster's events to the user, in order.</summary>
 internal abstract class UpReporter
 {
     /// <summary>Reads until the channel is closed.</summary>
     internal abstract Task TellAsync(ChannelReader<UpEvent> events);
 
-    /// <summary>An event as one line for people; null for what is no news.</summary>
+    /// <summary>Formats an event as one line; null if it is not worth reporting.</summary>
     protected static string? Sentence(UpEvent happened) => happened switch
     {
         UpEvent.Ready ready => $"ready: {ready.Leader} leads",

@@ -4,15 +4,17 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
-/// <summary>The certificate that a client shows to nodes, in files that are read again for each new connection.</summary>
+/// <summary>The client certificate for mutual TLS, reread from its files for each new connection.</summary>
 /// <param name="certificate">The file of the certificate.</param>
 /// <param name="key">The file of its key.</param>
 internal sealed class ClientCertificate(string certificate, string key)
 {
     private volatile X509Certificate2? _last;
 
-    /// <summary>The certificate; the one before while the files don't fit together, as when they are just being replaced.</summary>
-    /// <exception cref="IOException">They never did.</exception>
+    /// <summary>
+    /// Returns the certificate, or the previous one while the files don't match, as during a rotation.
+    /// </summary>
+    /// <exception cref="IOException">No valid certificate has ever been read.</exception>
     internal X509Certificate2 Newest()
     {
         try
@@ -30,7 +32,7 @@ internal sealed class ClientCertificate(string certificate, string key)
         try
         {
             var read = X509Certificate2.CreateFromPem(TextFile.Read(certificate), TextFile.Read(key));
-            // Windows takes no key for a connection that lives in this process's memory alone.
+            // Windows can't use an in-memory key for TLS.
             return OperatingSystem.IsWindows() ? X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), null) : read;
         }
         catch (CryptographicException unfit)

@@ -4,12 +4,12 @@ using RaftCluster.Shared;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Shows the token of the moment with every request. When a node refuses it, it is asked for again: another one may have taken its place
-/// just now, and then the request goes out once more.
+/// Adds the current token to every request. If a node rejects it, the token may just have been rotated, so the handler
+/// fetches it again and resends the request once if it has changed.
 /// </summary>
 internal sealed class FreshToken(HttpMessageHandler inner, Func<bool, CancellationToken, ValueTask<string?>> newest) : DelegatingHandler(inner)
 {
-    /// <summary>Where the token of the moment comes from; null when it is always the same one.</summary>
+    /// <summary>Returns the source of the current token; null if the token is fixed.</summary>
     /// <exception cref="IOException">The token's file can't be read, or holds none.</exception>
     internal static Func<bool, CancellationToken, ValueTask<string?>>? Of(RaftClusterOptions options)
     {
@@ -56,15 +56,15 @@ internal sealed class FreshToken(HttpMessageHandler inner, Func<bool, Cancellati
 /// <summary>A token in a file, which is read again when it may have changed.</summary>
 internal sealed class TokenFile(string path, TimeProvider time)
 {
-    /// <summary>So long a token is shown without a look at its file.</summary>
+    /// <summary>How long a token is cached before its file is read again.</summary>
     private static readonly TimeSpan _fresh = TimeSpan.FromSeconds(1);
 
     private sealed record Reading(string Token, long At);
 
     private volatile Reading? _last;
 
-    /// <summary>The token; the one before while the file can't be read, as when it is just being replaced.</summary>
-    /// <exception cref="IOException">It never could be, or holds no token.</exception>
+    /// <summary>Returns the token, or the previous one while the file can't be read, as during a rotation.</summary>
+    /// <exception cref="IOException">No token has ever been read from the file.</exception>
     internal string Newest(bool mustLook)
     {
         if (_last is { } known && !mustLook && time.GetElapsedTime(known.At) < _fresh)
@@ -84,7 +84,7 @@ internal sealed class TokenFile(string path, TimeProvider time)
         return _last.Token;
     }
 
-    /// <summary>The first line that is no comment: a node's own file of tokens may have more.</summary>
+    /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
     internal static string Read(string path) =>
         TokenLines.Of(TextFile.Read(path)).FirstOrDefault().Text ?? throw new IOException($"{path} holds no token.");
 }

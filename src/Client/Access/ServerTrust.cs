@@ -7,20 +7,20 @@ using RaftCluster.Shared;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Whether a server is the node that was called: by an authority that is known, and by an address that its certificate names as one
-/// (RFC 2818). Its common name is a title, and counts for nothing.
+/// Validates a node's TLS certificate: it must chain to a trusted CA, and name the host as a subject alternative name
+/// (RFC 2818). The common name is ignored.
 /// </summary>
-/// <param name="authorities">The CAs of the moment; null for those that this machine trusts.</param>
+/// <param name="authorities">Returns the current CAs; null uses the machine's trust store.</param>
 internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
 {
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
-    /// <summary>Looks at the certificate that a server shows.</summary>
-    /// <exception cref="AuthenticationException">It is not to be trusted: the message says why.</exception>
+    /// <summary>Validates the certificate that a server presents.</summary>
+    /// <exception cref="AuthenticationException">The certificate is not trusted. The message says why.</exception>
     internal bool Check(object sender, X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors) =>
         Why((sender as SslStream)?.TargetHostName ?? "", shown, chain, errors) is { } why ? throw new AuthenticationException(why) : true;
 
-    /// <summary>Why a server is not the one that was called; null when it is.</summary>
+    /// <summary>Returns why a certificate is not trusted; null if it is.</summary>
     internal string? Why(string name, X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors) =>
         shown is not X509Certificate2 certificate ? "The server shows no certificate"
         : Distrust(certificate, chain, errors) is { } unknown ? $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}"
@@ -51,8 +51,8 @@ internal sealed class AuthoritiesFile(string path)
 {
     private volatile X509Certificate2Collection? _last;
 
-    /// <summary>The CAs; those before while the file can't be read, as when it is just being replaced.</summary>
-    /// <exception cref="IOException">It never could be, or holds none.</exception>
+    /// <summary>Returns the CAs, or the previous ones while the file can't be read, as during a rotation.</summary>
+    /// <exception cref="IOException">No certificate has ever been read from the file.</exception>
     internal X509Certificate2Collection Newest()
     {
         try

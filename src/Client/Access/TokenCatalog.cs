@@ -7,11 +7,11 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a token may do: what the ones before it may, and more.</summary>
+/// <summary>The permissions of a token. From monitor to admin, each role includes the ones before it.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<TokenRole>))]
 public enum TokenRole
 {
-    /// <summary>See how nodes and cluster are, metrics among them.</summary>
+    /// <summary>View the status and metrics of nodes and of the cluster.</summary>
     [JsonStringEnumMemberName("monitor")]
     Monitor,
 
@@ -19,7 +19,7 @@ public enum TokenRole
     [JsonStringEnumMemberName("read")]
     Read,
 
-    /// <summary>Write rows; leases and locks.</summary>
+    /// <summary>Write rows, and use leases and locks.</summary>
     [JsonStringEnumMemberName("write")]
     Write,
 
@@ -27,7 +27,7 @@ public enum TokenRole
     [JsonStringEnumMemberName("admin")]
     Admin,
 
-    /// <summary>Nothing but the tables that are shared with the site of the token's name.</summary>
+    /// <summary>Access only the tables shared with the site that has the token's name.</summary>
     [JsonStringEnumMemberName("site")]
     Site,
 }
@@ -35,7 +35,9 @@ public enum TokenRole
 /// <summary>A token, without its secret.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Role">What it may do.</param>
-/// <param name="On">The rows that it is limited to: <c>orders</c> for a table, <c>kv/app/</c> for keys that begin so; null for all.</param>
+/// <param name="On">
+/// The rows that it is limited to: <c>orders</c> for a table, <c>kv/app/</c> for a key prefix; null for all.
+/// </param>
 /// <param name="Revision">The revision that made it.</param>
 public sealed record TokenInfo(string Name, TokenRole Role, IReadOnlyList<string>? On, long Revision)
 {
@@ -43,12 +45,15 @@ public sealed record TokenInfo(string Name, TokenRole Role, IReadOnlyList<string
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? Roles { get; init; }
 
-    /// <summary>From when on nodes refuse it; null for never.</summary>
+    /// <summary>When the token expires; null for never.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public DateTimeOffset? Expires { get; init; }
 }
 
-/// <summary>The tokens that clients show, where nodes ask for them: <c>/v1/tokens</c>. It takes a token of an administrator.</summary>
+/// <summary>
+/// Creates, lists and revokes the tokens that clients authenticate with (<c>/v1/tokens</c>). Requires an
+/// administrator's token.
+/// </summary>
 public sealed class TokenCatalog
 {
     private const string Path = "/v1/tokens";
@@ -59,24 +64,24 @@ public sealed class TokenCatalog
     internal TokenCatalog(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
 
     /// <summary>
-    /// Makes a token, or another one under its name, which ends the one before. Its secret is made here, and a hash of it is all that is
-    /// sent: nobody can tell it again.
+    /// Creates a token, replacing any token with the same name. The secret is generated locally and only its hash is
+    /// sent, so it can't be retrieved later.
     /// </summary>
     /// <param name="name">Its name: 1 to 64 letters, digits, or characters of <c>-_.:@</c>.</param>
     /// <param name="role">What it may do.</param>
     /// <param name="on">The rows that it is limited to, when it may read or write; null for all.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The token, as <see cref="RaftClusterOptions.Token"/> takes it.</returns>
     public Task<string> CreateAsync(
         string name, TokenRole role, IEnumerable<string>? on = null, CancellationToken cancellation = default) =>
         CreateAsync(name, new NewToken(role), on, cancellation);
 
-    /// <summary>Makes a token that nodes refuse from an end date on.</summary>
+    /// <summary>Creates a token that expires at a given time.</summary>
     /// <param name="name">Its name. A token that has this name stops working.</param>
     /// <param name="role">What it may do.</param>
     /// <param name="expires">The end date, which must be in the future.</param>
     /// <param name="on">The rows that it is limited to, when it may read or write; null for all.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The token, as <see cref="RaftClusterOptions.Token"/> takes it.</returns>
     public Task<string> CreateAsync(
         string name,
@@ -86,12 +91,12 @@ public sealed class TokenCatalog
         CancellationToken cancellation = default) =>
         CreateAsync(name, new NewToken(role) { Expires = expires }, on, cancellation);
 
-    /// <summary>Makes a token that nodes refuse after a time, by their own clocks.</summary>
+    /// <summary>Creates a token that expires after a duration, measured by the nodes' clocks.</summary>
     /// <param name="name">Its name. A token that has this name stops working.</param>
     /// <param name="role">What it may do.</param>
-    /// <param name="ttl">How long it holds: from a second to 365 days.</param>
+    /// <param name="ttl">The time to live, from one second to 365 days.</param>
     /// <param name="on">The rows that it is limited to, when it may read or write; null for all.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The token, as <see cref="RaftClusterOptions.Token"/> takes it.</returns>
     public Task<string> CreateAsync(
         string name,
@@ -121,18 +126,18 @@ public sealed class TokenCatalog
         return $"{name}.{secret}";
     }
 
-    /// <summary>All tokens, by name.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Lists all tokens in order of name.</summary>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task<IReadOnlyList<TokenInfo>> ListAsync(CancellationToken cancellation = default)
     {
         var answer = await _dispatcher.SendAsync(_requests.Read("token.list", Path, ReadOptions.Default), cancellation);
         return Requests.Body(answer, ClientJson.Default.TokensBody).Items ?? throw Requests.Malformed("a list of tokens");
     }
 
-    /// <summary>Revokes a token. From then on nodes refuse it.</summary>
+    /// <summary>Revokes a token. From then on nodes reject it.</summary>
     /// <param name="name">Its name.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether there was one.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether the token existed.</returns>
     public async Task<bool> RevokeAsync(string name, CancellationToken cancellation = default)
     {
         var answer = await _dispatcher.SendAsync(

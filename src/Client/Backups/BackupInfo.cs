@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a backup says of itself at its beginning.</summary>
+/// <summary>The header of a backup file.</summary>
 public sealed record BackupInfo
 {
     /// <summary>
@@ -31,13 +31,13 @@ public sealed record BackupInfo
     /// <summary>The node that made it.</summary>
     public required string Node { get; init; }
 
-    /// <summary>When, by that node's clock.</summary>
+    /// <summary>When the backup was made, by that node's clock.</summary>
     public required DateTimeOffset CreatedAt { get; init; }
 
-    /// <summary>Of an increment: every revision behind this one is in it.</summary>
+    /// <summary>For an incremental backup: it contains every revision after this one.</summary>
     public long? Since { get; init; }
 
-    /// <summary>The revision that is reached with it.</summary>
+    /// <summary>The last revision in the backup.</summary>
     public required long Revision { get; init; }
 
     /// <summary>The running hash over all that happened up to that revision.</summary>
@@ -55,8 +55,10 @@ public sealed record BackupInfo
 
     private static ReadOnlySpan<byte> Magic => "RAFTBKUP"u8;
 
-    /// <summary>Reads the beginning of a backup.</summary>
-    /// <exception cref="InvalidDataException">It is no backup, it is damaged there, or a newer version made it.</exception>
+    /// <summary>Reads the header from the start of a backup.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The data is not a backup, its header is damaged, or a newer version made it.
+    /// </exception>
     public static BackupInfo Read(Stream backup)
     {
         ArgumentNullException.ThrowIfNull(backup);
@@ -67,9 +69,9 @@ public sealed record BackupInfo
         return Parse([.. start, .. rest]);
     }
 
-    /// <summary>How long the beginning is that <see cref="Parse"/> reads.</summary>
+    /// <summary>Returns the length of the header that <see cref="Parse"/> reads.</summary>
     /// <param name="start">The first bytes.</param>
-    /// <returns>0 as long as they are too few to tell.</returns>
+    /// <returns>0 if more bytes are needed.</returns>
     /// <exception cref="InvalidDataException">It is no backup, or a newer version made it.</exception>
     internal static int LengthOf(ReadOnlySpan<byte> start)
     {

@@ -2,7 +2,9 @@ using System.Security.Cryptography;
 
 namespace RaftCluster.Client;
 
-/// <summary>Looks at a backup as it passes by: its beginning, its length, its checksums.</summary>
+/// <summary>
+/// Validates a backup while it is downloaded: parses its header, counts its bytes and verifies its checksums.
+/// </summary>
 internal sealed class BackupStream : IDisposable
 {
     private const int HashBytes = 32;
@@ -14,16 +16,17 @@ internal sealed class BackupStream : IDisposable
     // The last bytes so far: at the end they are the checksum of everything before.
     private byte[] _tail = [];
 
-    // The byte before them. A header ends like a whole backup, but for the mark of the end.
+    // The byte before the tail. The header also ends with a checksum, so only the end mark identifies a complete
+    // backup.
     private byte _before = byte.MaxValue;
 
-    /// <summary>What it says of itself; null until that has come.</summary>
+    /// <summary>The backup's header; null until it has been received.</summary>
     internal BackupInfo? Info { get; private set; }
 
-    /// <summary>How many bytes have come.</summary>
+    /// <summary>The number of bytes received.</summary>
     internal long Length { get; private set; }
 
-    /// <summary>Takes the next bytes.</summary>
+    /// <summary>Processes the next bytes of the backup.</summary>
     /// <exception cref="InvalidDataException">It is no backup, or its beginning is damaged.</exception>
     internal void Take(ReadOnlySpan<byte> bytes)
     {
@@ -41,7 +44,7 @@ internal sealed class BackupStream : IDisposable
 
         if (bytes.Length > HashBytes)
         {
-            // Not put together with the tail: a long piece is read where it is.
+            // Hash a long chunk in place, instead of concatenating it with the tail.
             _content.AppendData(_tail);
             _content.AppendData(bytes[..^HashBytes]);
             _before = bytes[^(HashBytes + 1)];
@@ -56,9 +59,11 @@ internal sealed class BackupStream : IDisposable
         _tail = seen[certain..];
     }
 
-    /// <summary>Ends it.</summary>
-    /// <param name="digest">What the node says is the SHA-256 of all of it; null when it did not say.</param>
-    /// <exception cref="InvalidDataException">It is not whole, or what came is not what was sent.</exception>
+    /// <summary>Stops the enumeration.</summary>
+    /// <param name="digest">
+    /// The SHA-256 of the complete backup as the node reported it; null if it reported none.
+    /// </param>
+    /// <exception cref="InvalidDataException">The backup is incomplete, or differs from what the node sent.</exception>
     internal BackupResult End(byte[]? digest)
     {
         var content = _content.GetCurrentHash();

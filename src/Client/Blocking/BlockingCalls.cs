@@ -1,8 +1,8 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Makes calls from code that can't await. They run on the caller's thread, over blocking sockets, so they end even
-/// while every thread of the pool is blocked.
+/// Runs client calls synchronously, for code that can't await. The calls run on the caller's thread over blocking
+/// sockets, so they complete even when the thread pool is exhausted.
 /// </summary>
 /// <remarks>
 /// Calls that are started together run one after the other. The pool is still needed for feeds and backups, and with
@@ -10,19 +10,19 @@ namespace RaftCluster.Client;
 /// </remarks>
 public static class BlockingCalls
 {
-    /// <summary>Whether the calls of this thread block.</summary>
+    /// <summary>Whether client calls on this thread use blocking I/O.</summary>
     [field: ThreadStatic]
     internal static bool IsOn { get; set; }
 
-    /// <summary>Makes calls, and returns when they are done.</summary>
-    /// <param name="calls">Starts them.</param>
+    /// <summary>Runs client calls and blocks until they complete.</summary>
+    /// <param name="calls">A function that starts the calls.</param>
     public static void Run(Func<Task> calls) => Start(calls).GetAwaiter().GetResult();
 
-    /// <summary>Makes calls, and returns their result.</summary>
-    /// <param name="calls">Starts them.</param>
+    /// <summary>Runs client calls, blocks until they complete, and returns their result.</summary>
+    /// <param name="calls">A function that starts the calls.</param>
     public static T Run<T>(Func<Task<T>> calls) => Start(calls).GetAwaiter().GetResult();
 
-    /// <summary>A pause between two attempts.</summary>
+    /// <summary>Waits between two attempts, by blocking the thread if <see cref="IsOn"/> is set.</summary>
     internal static Task DelayAsync(TimeSpan pause, TimeProvider time, CancellationToken cancellation)
     {
         if (!IsOn || time != TimeProvider.System)
@@ -33,7 +33,10 @@ public static class BlockingCalls
         return cancellation.WaitHandle.WaitOne(pause) ? Task.FromCanceled(cancellation) : Task.CompletedTask;
     }
 
-    /// <summary>A call that goes on elsewhere after all must not need the thread that waits for it.</summary>
+    /// <summary>
+    /// Starts the calls without a synchronization context or custom scheduler, so that a call that does continue
+    /// asynchronously never needs the blocked thread.
+    /// </summary>
     private static TTask Start<TTask>(Func<TTask> calls)
     {
         ArgumentNullException.ThrowIfNull(calls);

@@ -5,9 +5,12 @@ using System.Text;
 
 namespace RaftCluster.Client;
 
-/// <summary>HTTP/1.1 over a <see cref="BlockingSocket"/>: one request at a time, and its whole response.</summary>
+/// <summary>
+/// A minimal HTTP/1.1 client connection over a <see cref="BlockingSocket"/>. It sends one request at a time and buffers
+/// the complete response.
+/// </summary>
 /// <param name="socket">The connection.</param>
-/// <param name="stream">The same, or TLS over it.</param>
+/// <param name="stream">The socket itself, or a TLS stream over it.</param>
 internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) : IDisposable
 {
     private const int LongestHead = 64 << 10;
@@ -20,7 +23,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
     internal bool IsReusable =>
         !_isSpent && Stopwatch.GetElapsedTime(_openedAt) < Transport.ConnectionLifetime && !socket.IsStale;
 
-    /// <exception cref="IOException">The connection broke, or the other side speaks no HTTP.</exception>
+    /// <exception cref="IOException">The connection broke, or the server does not speak HTTP.</exception>
     internal HttpResponseMessage Exchange(HttpRequestMessage request, AttemptTimer timer)
     {
         socket.Timer = timer;
@@ -28,7 +31,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         var response = request.Headers.ExpectContinue == true ? ReadResponse() : null;
         if (response is { StatusCode: not HttpStatusCode.Continue })
         {
-            // The node has rejected a body that it may still expect.
+            // The node rejected the request but may still expect its body, so the connection can't be reused.
             _isSpent = true;
             return response;
         }

@@ -5,8 +5,8 @@ using System.Security.Authentication;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Carries requests on the caller's thread, and returns completed tasks. <see cref="SocketsHttpHandler"/> can't:
-/// even its synchronous calls need the thread pool to connect, and to time out.
+/// Sends requests on the caller's thread, and returns completed tasks. <see cref="SocketsHttpHandler"/> can't do that:
+/// even its synchronous calls need the thread pool to connect and to time out.
 /// </summary>
 internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSpan connectTimeout) : HttpMessageHandler
 {
@@ -21,7 +21,7 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
     protected override Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        // Where the token's provider had to wait, this is a thread of the pool. It blocks all the same.
+        // If the token provider completed asynchronously, this runs on a pool thread. It blocks there too.
         _ = request.Options.TryGetValue(Timer, out var timer);
         var address = request.RequestUri!;
         var idle = _idle.GetOrAdd($"{address.Scheme}://{address.Authority}", static _ => new());

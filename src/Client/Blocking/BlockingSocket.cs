@@ -4,7 +4,10 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Client;
 
-/// <summary>A connection whose waits happen on the caller's thread, and end with the caller's attempt.</summary>
+/// <summary>
+/// A socket stream that blocks the caller's thread. It polls the attempt's timer while it waits, so timeouts work
+/// without the thread pool.
+/// </summary>
 internal sealed class BlockingSocket(Socket socket) : Stream
 {
     /// <summary>The attempt that uses the connection; null while none does.</summary>
@@ -27,8 +30,8 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Connects to the first address of a host that takes the connection.</summary>
-    /// <exception cref="SocketException">None does.</exception>
+    /// <summary>Connects to the first address of a host that accepts the connection.</summary>
+    /// <exception cref="SocketException">No address accepted the connection.</exception>
     internal static BlockingSocket Connect(Uri address, TimeSpan timeout, AttemptTimer timer)
     {
         var error = SocketError.HostNotFound;

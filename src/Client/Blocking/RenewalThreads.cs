@@ -1,14 +1,15 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The system's clock, with timers that fire on threads of the client's own. Calls block there, so an application that
-/// starves its thread pool keeps its leases. A timer fires once; threads come as they are needed, and go when idle.
+/// A system clock whose timers fire on the client's dedicated threads. Lease renewals make blocking calls on those
+/// threads, so an application that starves its thread pool keeps its leases. Timers fire only once. Threads start on
+/// demand and exit when idle.
 /// </summary>
 internal sealed class RenewalThreads : TimeProvider
 {
     /// <summary>
-    /// Each renewal that waits for a node takes a thread. The last thread never blocks: it starts asynchronously the
-    /// renewals that find no other, so the threads don't limit the number of leases.
+    /// Each renewal that waits for a node occupies a thread. The last thread never blocks: it starts the remaining
+    /// renewals asynchronously, so this limit does not limit the number of leases.
     /// </summary>
     internal const int MaximumThreads = 64;
 

@@ -2,21 +2,24 @@ using System.Net;
 
 namespace RaftCluster.Client;
 
-/// <summary>What one attempt at one node came to.</summary>
+/// <summary>The result of sending a request once, to one node.</summary>
 internal abstract record Attempt
 {
     private Attempt()
     {
     }
 
-    /// <summary>The node answered.</summary>
+    /// <summary>The node responded.</summary>
     internal sealed record Answered(
         HttpStatusCode Status, AnswerHeaders Headers, byte[] Body, Problem? Problem, TimeSpan? RetryAfter) : Attempt
     {
-        /// <summary>When the request began to go out, as <see cref="TimeProvider.GetTimestamp"/>: what it granted counts from then at the earliest.</summary>
+        /// <summary>
+        /// When sending started, as a <see cref="TimeProvider.GetTimestamp"/> value. A lease that the response grants
+        /// starts no earlier than this.
+        /// </summary>
         internal long SentAt { get; init; }
 
-        /// <summary>How many attempts it took, itself among them.</summary>
+        /// <summary>The number of attempts that the call took, including this one.</summary>
         internal int Attempts { get; init; } = 1;
 
         internal Problem Failure => Problem ?? new Problem { Status = (int)Status, Title = Status.ToString() };
@@ -25,28 +28,28 @@ internal abstract record Attempt
     /// <summary>The request certainly never reached the node.</summary>
     internal sealed record NotSent(string Reason, Exception Cause) : Attempt;
 
-    /// <summary>The request may have reached the node, and no whole answer came back.</summary>
+    /// <summary>The request may have reached the node, and no complete response arrived.</summary>
     internal sealed record Lost(string Reason, Exception Cause) : Attempt;
 }
 
-/// <summary>What the headers of every answer say.</summary>
+/// <summary>The parsed headers that are common to all responses.</summary>
 internal sealed record AnswerHeaders(
     string? Session, string? Node, string? Leader, long? Revision, long? Term, TimeSpan? Staleness,
     long? ETag, long? Version, string? ContentType)
 {
-    /// <summary>Whether it is the kept answer to an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     internal bool Replayed { get; init; }
 
-    /// <summary>The lease that the row is on.</summary>
+    /// <summary>The lease that the row is attached to.</summary>
     internal long? Lease { get; init; }
 
-    /// <summary>How long the row has left.</summary>
+    /// <summary>The time until the row expires.</summary>
     internal TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>Where what was made is.</summary>
+    /// <summary>The location of the created resource.</summary>
     internal string? Location { get; init; }
 
-    /// <summary>How many disks have a write of a table without a leader.</summary>
+    /// <summary>For a table without a leader: how many replicas have the write on disk.</summary>
     internal CopyCount? Copies { get; init; }
 
     /// <summary>The context of the row's only version.</summary>

@@ -1,18 +1,24 @@
 namespace RaftCluster.Client;
 
-/// <summary>When an attempt is given up.</summary>
-/// <param name="Idle">How long it may last without moving bytes.</param>
-/// <param name="Total">How long it may last in any case.</param>
-/// <param name="LeavesSilentNode">Whether it ends as soon as its node is silent, to be repeated elsewhere.</param>
+/// <summary>The time limits of one attempt.</summary>
+/// <param name="Idle">The maximum time without any bytes sent or received.</param>
+/// <param name="Total">The maximum total time.</param>
+/// <param name="LeavesSilentNode">
+/// Whether to abandon the attempt as soon as its node stops responding to probes, so that it can be retried on another
+/// node.
+/// </param>
 internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, bool LeavesSilentNode);
 
-/// <summary>The one timeout of every attempt. It measures silence, and not how long a transfer takes.</summary>
+/// <summary>
+/// Cancels an attempt that exceeds its <see cref="AttemptLimits"/> or whose node has gone silent. The idle limit
+/// measures inactivity, so a slow transfer that makes progress does not trip it.
+/// </summary>
 internal sealed class AttemptTimer : IDisposable
 {
-    /// <summary>How often a waiting attempt looks at its node.</summary>
+    /// <summary>How often a waiting attempt checks its node.</summary>
     internal static readonly TimeSpan Period = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Bytes a second below which an upload that sits in buffers counts as lost.</summary>
+    /// <summary>The rate, in bytes per second, below which a buffered upload is considered lost.</summary>
     private const double SlowestUpload = 1024;
 
     /// <summary>An upload counts as quiet only after this many times the longest pause between its parts.</summary>
@@ -42,7 +48,7 @@ internal sealed class AttemptTimer : IDisposable
         _ = _timer.Change(Shorter(monitor.Interval, Shorter(limits.Idle, limits.Total)), Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Cancelled when the attempt is to end, for its caller's sake too.</summary>
+    /// <summary>Cancelled when the attempt times out or the caller cancels.</summary>
     internal CancellationToken Token { get; }
 
     internal long StartedAt { get; }
@@ -52,8 +58,8 @@ internal sealed class AttemptTimer : IDisposable
 
     private TimeProvider Time => _monitor.Time;
 
-    /// <summary>A part of a long request went out.</summary>
-    /// <param name="length">The length of the whole body.</param>
+    /// <summary>Records that a chunk of a long request body was sent.</summary>
+    /// <param name="length">The length of the complete body.</param>
     internal void Sent(int length)
     {
         // The first part has also waited for the connection, which says nothing about the link's rate.
@@ -66,7 +72,7 @@ internal sealed class AttemptTimer : IDisposable
         Volatile.Write(ref _movedAt, Time.GetTimestamp());
     }
 
-    /// <summary>A part of the response came.</summary>
+    /// <summary>Records that a part of the response was received.</summary>
     internal void Received()
     {
         Volatile.Write(ref _uploadLength, 0);
@@ -74,7 +80,10 @@ internal sealed class AttemptTimer : IDisposable
         _monitor.Heard(_endpoint);
     }
 
-    /// <summary>Ends the attempt if it is due. A blocked caller calls it too, since timers need the pool.</summary>
+    /// <summary>
+    /// Cancels the attempt if a limit has passed. A blocked caller also calls this, because timers need the thread
+    /// pool.
+    /// </summary>
     internal void Tick()
     {
         if (_isDisposed)
@@ -84,11 +93,12 @@ internal sealed class AttemptTimer : IDisposable
 
         var movedAt = Volatile.Read(ref _movedAt);
         var elapsed = Time.GetElapsedTime(StartedAt);
-        // Buffers and proxies hide how an upload's last part moves. It has time for as long as its node is heard.
+        // Buffers and proxies hide the progress of an upload's last part, so any sign of life from the node counts as
+        // activity.
         var mayBeUploading = elapsed.TotalSeconds < Volatile.Read(ref _uploadLength) / SlowestUpload;
         var activeAt = mayBeUploading ? Math.Max(movedAt, _monitor.HeardAt(_endpoint)) : movedAt;
 
-        // On a link that an upload fills, probes are lost or late, so the upload's own pace is the better witness.
+        // When an upload saturates the link, probes are lost or late, so the upload's own pace is the better signal.
         var usualPause = TimeSpan.FromTicks(mayBeUploading ? Volatile.Read(ref _longestPauseTicks) : 0);
         var idle = Longer(_limits.Idle, usualPause * PausesUntilQuiet);
         var left = Shorter(idle - Time.GetElapsedTime(activeAt), _limits.Total - elapsed);

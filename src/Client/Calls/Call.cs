@@ -1,6 +1,9 @@
 namespace RaftCluster.Client;
 
-/// <summary>One request as the caller means it, whichever node it goes to and however often it is tried.</summary>
+/// <summary>
+/// Describes one logical request, independent of which node receives it and how often it is retried.
+/// <see cref="Dispatcher"/> turns it into HTTP requests.
+/// </summary>
 /// <param name="Method">The verb.</param>
 /// <param name="Target">Path and query, percent-encoded.</param>
 internal sealed record Call(HttpMethod Method, string Target)
@@ -10,61 +13,68 @@ internal sealed record Call(HttpMethod Method, string Target)
 
     internal string? ContentType { get; init; }
 
-    /// <summary>What to ask for when so much patience is left, where that matters; null for <see cref="Target"/> always.</summary>
+    /// <summary>
+    /// Builds the target from the remaining timeout, for calls that wait on the node; null always uses
+    /// <see cref="Target"/>.
+    /// </summary>
     internal Func<TimeSpan, string>? TargetWithin { get; init; }
 
     internal (string Name, string Value)[] Headers { get; init; } = [];
 
     internal string? Session { get; init; }
 
-    /// <summary>Whether <see cref="Session"/> is the client's own, which begins anew after a restore.</summary>
+    /// <summary>Whether <see cref="Session"/> is the client's own session, which is reset after a restore.</summary>
     internal bool FollowsSession { get; init; }
 
-    /// <summary>Whether <see cref="Session"/> is that of a fence, which a restore ends.</summary>
+    /// <summary>Whether <see cref="Session"/> comes from a fence, which a restore invalidates.</summary>
     internal bool IsFenced { get; init; }
 
-    /// <summary>Whether the leader answers it with the fewest hops.</summary>
+    /// <summary>Whether sending the call to the leader saves a hop.</summary>
     internal bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the answer is at least as new as everything this client has seen.</summary>
+    /// <summary>Whether the response is at least as new as everything this client has seen.</summary>
     internal bool AdvancesSession { get; init; }
 
     internal TimeSpan? Patience { get; init; }
 
-    /// <summary>Whether a transfer goes on while its bytes flow even beyond a patience that was stated.</summary>
+    /// <summary>Whether a transfer that is making progress may continue past an explicitly specified timeout.</summary>
     internal bool OutlastsPatience { get; init; }
 
-    /// <summary>What it is called in traces, as <c>kv.put</c>.</summary>
+    /// <summary>The operation's name in traces, such as <c>kv.put</c>.</summary>
     internal string Name { get; init; } = "";
 
-    /// <summary>Sent as <c>Idempotency-Key</c>: however often the call is sent, it happens once.</summary>
+    /// <summary>
+    /// Sent as <c>Idempotency-Key</c>, so that the call is applied at most once however often it is sent.
+    /// </summary>
     internal string? IdempotencyKey { get; init; }
 
     /// <summary>
     /// Sent as <c>Idempotency-Repeat</c>: whether an earlier attempt may have been applied; null for no header. A table
-    /// without a leader keeps no keys, and refuses a repeat that would count twice.
+    /// without a leader stores no idempotency keys, and rejects a retry that would count twice.
     /// </summary>
     internal bool? IsRepeat { get; init; }
 
     /// <summary>
-    /// The timestamp at which a write was first tried. A repeat states its age, so that a table without a leader can
-    /// tell whether it would replace a later write.
+    /// The timestamp of the write's first attempt. A retry sends its age, so that a table without a leader can detect
+    /// that it would overwrite a later write.
     /// </summary>
     internal long? FirstTriedAt { get; init; }
 
     /// <summary>Whether another call, under another key, may have tried the same write.</summary>
     internal bool RepeatsOtherCall { get; init; }
 
-    /// <summary>Whether doing it twice is as good as once even without a key, as keeping a lease alive is.</summary>
+    /// <summary>Whether the call is idempotent even without a key, as a lease renewal is.</summary>
     internal bool IsRepeatable { get; init; }
 
-    /// <summary>Whether <c>Raft-Wait</c> tells the node how long it may take; not where the target itself says it.</summary>
+    /// <summary>
+    /// Whether to send <c>Raft-Wait</c>, the node's time limit. False when the target already specifies a wait.
+    /// </summary>
     internal bool StatesWait { get; init; } = true;
 
-    /// <summary>What it is when it shares a request with others; null when it may not.</summary>
+    /// <summary>The write as a batch item; null if it can't be batched.</summary>
     internal GatheredWrite? Item { get; init; }
 
-    /// <summary>The longest answer that is read, in bytes; null for any.</summary>
+    /// <summary>The maximum response size in bytes; null for no limit.</summary>
     internal int? LongestAnswer { get; init; }
 
     internal bool IsWrite => Body is not null;
@@ -74,15 +84,15 @@ internal sealed record Call(HttpMethod Method, string Target)
         : CallKind.Write;
 }
 
-/// <summary>What a call may do, as far as sending it again is concerned.</summary>
+/// <summary>Classifies a call by whether it is safe to retry.</summary>
 internal enum CallKind
 {
     /// <summary>It changes nothing.</summary>
     Read,
 
-    /// <summary>Sent twice, it may happen twice.</summary>
+    /// <summary>A write that may be applied twice if it is sent twice.</summary>
     Write,
 
-    /// <summary>Sent twice, it happens once.</summary>
+    /// <summary>A write that is applied once even if it is sent twice.</summary>
     RepeatableWrite,
 }

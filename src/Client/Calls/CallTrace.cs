@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// A call in a trace: an activity of the source <c>RaftCluster.Client</c>, with an event for each attempt. Its
-/// <c>traceparent</c> goes along with every request.
+/// Traces one call as an activity of the source <c>RaftCluster.Client</c>, with an event for each attempt. Every
+/// request carries its <c>traceparent</c>.
 /// </summary>
 internal sealed class CallTrace : IDisposable
 {
@@ -38,11 +38,13 @@ internal sealed class CallTrace : IDisposable
         return new CallTrace(activity, call, telemetry);
     }
 
-    /// <summary>Puts the trace's position on a request: this call's, or without a listener the caller's own.</summary>
+    /// <summary>
+    /// Adds the trace context to a request: this call's, or the caller's if nothing listens to the client's source.
+    /// </summary>
     internal static void Propagate(HttpRequestMessage request) => DistributedContextPropagator.Current.Inject(
         Activity.Current, request, static (carrier, name, value) => ((HttpRequestMessage)carrier!).Headers.PutIfSound(name, value));
 
-    /// <summary>An attempt ended.</summary>
+    /// <summary>Records a finished attempt.</summary>
     internal void Attempted(Uri endpoint, Attempt attempt)
     {
         _attempts++;
@@ -69,7 +71,7 @@ internal sealed class CallTrace : IDisposable
         _ = _activity.AddEvent(new ActivityEvent("attempt", tags: tags));
     }
 
-    /// <summary>The call has its answer.</summary>
+    /// <summary>The call has its response.</summary>
     internal void Answered(Attempt.Answered answer)
     {
         if (_activity is { IsAllDataRequested: true })

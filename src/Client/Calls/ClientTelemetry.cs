@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a client logs and measures. Keys and values are in neither.</summary>
+/// <summary>The client's logs and metrics. Neither contains keys or values.</summary>
 internal sealed partial class ClientTelemetry
 {
     private const string Tables = "/v1/tables/";
@@ -60,7 +60,7 @@ internal sealed partial class ClientTelemetry
         _ => "lost",
     };
 
-    /// <summary>When a call begins; null while nobody measures.</summary>
+    /// <summary>Returns the start timestamp of a call; null if the duration metric has no listener.</summary>
     internal long? Start() => _duration.Enabled ? _time.GetTimestamp() : null;
 
     internal void Ended(Call call, long? started, Uri? endpoint, string? error)
@@ -85,7 +85,7 @@ internal sealed partial class ClientTelemetry
         _duration.Record(_time.GetElapsedTime(start).TotalSeconds, tags);
     }
 
-    /// <summary>An attempt failed, and another follows.</summary>
+    /// <summary>Records that an attempt failed and will be retried.</summary>
     internal void Retries(Call call, Uri endpoint, Attempt failed, TimeSpan pause)
     {
         var (name, node, result) = (NameOf(call), endpoint.Authority, ResultOf(failed));
@@ -102,7 +102,10 @@ internal sealed partial class ClientTelemetry
         LogRetry(_log, name, node, reason, pauseMs);
     }
 
-    /// <summary>An answer named a leader. A node that lags names the one before, so only a later term counts.</summary>
+    /// <summary>
+    /// Records the leader that a response named. A lagging node may name an earlier leader, so only a later term
+    /// counts.
+    /// </summary>
     internal void Hears(string? leader, long? term)
     {
         var known = Volatile.Read(ref _lead);

@@ -7,7 +7,7 @@ internal static class ClusterCall
 {
     internal static Call View { get; } = new(HttpMethod.Get, "/v1/cluster") { PrefersLeader = true };
 
-    /// <summary>What it said; null when it is not a node's answer.</summary>
+    /// <summary>Parses the response; null if it did not come from a node.</summary>
     internal static ClusterStatus? Read(Attempt.Answered answer)
     {
         try

@@ -4,7 +4,11 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
-/// <summary>Tries a call at one node after another, within the caller's deadline, as <see cref="RetryPolicy"/> allows.</summary>
+/// <summary>
+/// The client's retry loop. It sends a call to one node after another until the call succeeds,
+/// <see cref="RetryPolicy"/> forbids a retry, or the timeout expires. Once an attempt may have been applied, a later
+/// failure is reported as an unknown outcome, unless its response settles the question.
+/// </summary>
 internal sealed class Dispatcher(
     RaftClusterOptions options, Transport transport, NodeMonitor monitor, SessionKeeper session)
 {
@@ -13,12 +17,15 @@ internal sealed class Dispatcher(
     private static readonly TimeSpan _enoughForOthers = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// A lone endpoint may be a load balancer, whose other nodes answer the probes of a silent one. A wait there is
-    /// sent anew after this time.
+    /// A single endpoint may be a load balancer, whose healthy nodes respond to the probes meant for a silent one. A
+    /// long poll to such an endpoint is therefore resent after this time.
     /// </summary>
     private static readonly TimeSpan _longestUnwatchedWait = TimeSpan.FromSeconds(30);
 
-    /// <summary>Above this a body is sent only once the node wants it, so that "too large" is an answer and not a lost connection.</summary>
+    /// <summary>
+    /// A body above this size is sent with <c>Expect: 100-continue</c>, so that "too large" arrives as a response
+    /// instead of a broken connection.
+    /// </summary>
     private const int AskFirstAbove = 256 * 1024;
 
     private readonly ClientTelemetry _telemetry = new(options);
@@ -41,7 +48,7 @@ internal sealed class Dispatcher(
 
     internal TimeProvider Time => options.Time;
 
-    /// <summary>The clock by which renewals wait. What follows its timers needs no thread of the pool.</summary>
+    /// <summary>The clock for lease renewals. Its timer callbacks don't need the thread pool.</summary>
     internal TimeProvider RenewalTime { get; } =
         options.Time == TimeProvider.System ? new RenewalThreads() : options.Time;
 
@@ -49,7 +56,10 @@ internal sealed class Dispatcher(
 
     internal NodeMonitor Monitor => monitor;
 
-    /// <summary>The answer: a 2xx, 304, 404 or 412 of a precondition; every other end is an exception.</summary>
+    /// <summary>
+    /// Sends a call, with retries. Returns a 2xx, 304 or 404 response, or the 412 of a failed precondition, and throws
+    /// for anything else.
+    /// </summary>
     internal async Task<Attempt.Answered> SendAsync(Call call, CancellationToken cancellation)
     {
         using var trace = CallTrace.Start(call, _telemetry);
@@ -86,7 +96,8 @@ internal sealed class Dispatcher(
             var endpoint = _book.Choose(call.PrefersLeader);
             if (remaining <= TimeSpan.Zero)
             {
-                // A pause may last longer than it was to, and on a busy machine so may the way here.
+                // A backoff delay may overshoot. On a busy machine the timeout may even expire before the first
+                // attempt.
                 if (attempts == 1)
                 {
                     failures.Note(endpoint, new Attempt.NotSent("no time was left to try it", new TimeoutException()), leavesOpen: false);
@@ -98,7 +109,8 @@ internal sealed class Dispatcher(
             var limit = Limit(call, endpoint, patience, remaining);
             var limits = LimitsOf(call, limit, outlasts ? Patiences.Endless : remaining);
             var gathered = isAlone ? null : await Gathering().TryAsync(call, endpoint, limit, cancellation);
-            // A key is of one form of its write: once it may have been used, the other form would be taken for another write.
+            // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
+            // the node would take the other form for a different write.
             isAlone |= gathered is null && !failures.LeftOpen;
             var attempt = gathered ?? (isAlone
                 ? await TryAsync(call, endpoint, limits, cancellation)
@@ -112,6 +124,7 @@ internal sealed class Dispatcher(
 
             switch (RetryPolicy.Decide(call.Kind, attempt))
             {
+                // An earlier attempt is known to be applied, so that outcome overrides any later failure.
                 case not Verdict.Retry when failures.Applied is { } applied
                     && attempt is not Attempt.Answered { Status: < HttpStatusCode.MultipleChoices }:
                     throw applied;
@@ -133,7 +146,7 @@ internal sealed class Dispatcher(
             _book.Avoid(endpoint);
             Learn(call, attempt);
             remaining = patience - options.Time.GetElapsedTime(started);
-            // Another node may be fine: only an answer, or a whole round of silence, is a reason to pause.
+            // Another node may be healthy, so back off only after a response, or after every endpoint has failed.
             var pause = attempt is Attempt.Answered || attempts % _book.Endpoints.Length == 0
                 ? Pause(pauses++, attempt)
                 : TimeSpan.Zero;
@@ -152,7 +165,7 @@ internal sealed class Dispatcher(
         bool Known(Attempt attempt) => !failures.LeftOpen || RetryPolicy.Settles(call, (Attempt.Answered)attempt);
     }
 
-    /// <summary>Takes the token of a restored cluster that has refused the client's own.</summary>
+    /// <summary>Adopts the session token of a restored cluster that has rejected the client's token.</summary>
     /// <returns>Whether the client now has another token than the one that was sent.</returns>
     internal bool BeginsSession(string? sent, Attempt? attempt)
     {
@@ -165,7 +178,7 @@ internal sealed class Dispatcher(
         return session.Token != sent;
     }
 
-    /// <summary>Asks one node once, before the deadline; nothing is tried again.</summary>
+    /// <summary>Sends a call once to one node, without retries.</summary>
     internal async Task<Attempt.Answered> AskAsync(Call call, Uri endpoint, CancellationToken cancellation)
     {
         var patience = Patiences.Of(call.Patience ?? options.Patience);
@@ -182,12 +195,15 @@ internal sealed class Dispatcher(
         throw failures.AsException();
     }
 
-    /// <summary>Answers name the leader by its id: the members' addresses are asked for once, and again when an unknown one leads.</summary>
+    /// <summary>
+    /// Fetches the members' addresses, because responses name the leader only by id. Runs once, and again when an
+    /// unknown member leads.
+    /// </summary>
     private async Task FindLeaderAsync(TimeSpan patience, CancellationToken cancellation)
     {
         var limit = patience / 2 < _shortestAttempt ? patience / 2 : _shortestAttempt;
         var attempt = await TryAsync(ClusterCall.View, _book.Choose(prefersLeader: false), limit, cancellation);
-        // Without an answer the call itself goes to any node, which forwards it: one hop more, nothing worse.
+        // If this fails, the call goes to any node, which forwards it at the cost of one hop.
         if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } answer && ClusterCall.Read(answer) is { } status)
         {
             _book.LearnMembers(status);
@@ -197,7 +213,10 @@ internal sealed class Dispatcher(
     private Gatherer Gathering() =>
         LazyInitializer.EnsureInitialized(ref _gatherer, () => new Gatherer(options.Time, TryAsync));
 
-    /// <summary>To give up a write that can't be repeated would make its outcome unknown, so it waits on.</summary>
+    /// <summary>
+    /// Abandoning a write that can't be retried would make its outcome unknown, so such a write keeps waiting for a
+    /// silent node.
+    /// </summary>
     private static AttemptLimits LimitsOf(Call call, TimeSpan idle, TimeSpan total) =>
         new(idle, total, LeavesSilentNode: call.Kind is not CallKind.Write);
 
@@ -218,7 +237,8 @@ internal sealed class Dispatcher(
         catch (OperationCanceledException stopped)
         {
             cancellation.ThrowIfCancellationRequested();
-            // Only HTTP/1.1 sends a request's head and body as one, so only there an untouched body proves something.
+            // Only HTTP/1.1 sends headers and body together, so only there does an unread body prove that nothing was
+            // sent.
             return body is { Begun: false } && !options.Http2
                 ? new Attempt.NotSent("no connection in time" + Way(endpoint), stopped)
                 : new Attempt.Lost(timer.Reason, new TimeoutException(timer.Reason, stopped));
@@ -229,7 +249,7 @@ internal sealed class Dispatcher(
         }
         catch (SocketException failed)
         {
-            // A connection that breaks while it is made comes bare, before anything was sent over it.
+            // An unwrapped SocketException means that connecting failed, before anything was sent.
             return new Attempt.NotSent(failed.Message + Way(endpoint), failed);
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException)
@@ -250,7 +270,7 @@ internal sealed class Dispatcher(
 
         if (call.StatesWait)
         {
-            // The node gives up before this side does, so that its reason arrives.
+            // The node times out before the client does, so that its reason arrives.
             var wait = limits.Idle * 0.8 < _longestWait ? limits.Idle * 0.8 : _longestWait;
             request.Headers.Put("Raft-Wait", WireNames.Of(wait));
         }
@@ -287,19 +307,21 @@ internal sealed class Dispatcher(
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
     private TimeSpan Limit(Call call, Uri endpoint, TimeSpan patience, TimeSpan remaining)
     {
-        // Such a call takes what it has waited off its next request. That one must still have time to be answered.
+        // Such a call subtracts the time already waited from its next request, which must still have time for a
+        // response.
         if (call.TargetWithin is not null && remaining > _longestUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
         {
             return _longestUnwatchedWait;
         }
 
-        // To give a write up early would make its outcome unknown; what may be sent again just goes elsewhere.
+        // Abandoning a non-retryable write early would make its outcome unknown. Other calls can move to another node.
         if (call.Kind is CallKind.Write || !call.StatesWait || _book.Endpoints.Length == 1)
         {
             return remaining;
         }
 
-        // Buffers hide the first seconds of a long upload, and a repeat elsewhere would have to cross the same link.
+        // Buffers hide the first seconds of a long upload, and a retry on another node would have to cross the same
+        // link.
         if (call.Body is { Length: > NotedContent.PartLength * 4 } && patience != Patiences.Endless)
         {
             return remaining;
@@ -307,12 +329,13 @@ internal sealed class Dispatcher(
 
         if (patience == Patiences.Endless)
         {
-            // A silent node must not hold the call for ever. Each attempt gets longer, so that a slow answer arrives
-            // too.
+            // A silent node must not block the call forever. Each attempt gets longer, so that a slow response
+            // eventually arrives.
             return _enoughForOthers + (patience - remaining);
         }
 
-        // Who is given long is wanted to answer something long: others get what is enough to try them.
+        // A long timeout suggests a slow request, so give this node most of it, and reserve just enough to try the
+        // others.
         var share = TimeSpan.FromTicks(Math.Max(remaining.Ticks / 2, Math.Max(_shortestAttempt.Ticks, (remaining - _enoughForOthers).Ticks)));
         return share < remaining ? share : remaining;
     }
@@ -326,7 +349,7 @@ internal sealed class Dispatcher(
     private Attempt.Answered Accept(Call call, Attempt.Answered answer, Uri endpoint)
     {
         Learn(call, answer);
-        // Any web server says 404; only a node's says that there is no such row.
+        // Any web server can return 404. It means "no such row" only if it comes from a node.
         return answer.Status is not HttpStatusCode.NotFound || answer.Headers.Node is not null
             ? answer
             : throw new RaftClusterException(

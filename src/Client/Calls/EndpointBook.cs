@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Client;
 
-/// <summary>Which node to ask: the given endpoints in turn, and the leader once some answer has named it.</summary>
+/// <summary>
+/// Chooses the node for each attempt: the leader, if it is known and the call prefers it, and otherwise the current
+/// endpoint. A failure moves on to the next endpoint.
+/// </summary>
 internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLeader, NodeMonitor monitor)
 {
     private int _current;
@@ -19,7 +22,7 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
         ? leader
         : endpoints[FirstInTurn(Volatile.Read(ref _current))];
 
-    /// <summary>A node could not be reached, or can't serve now: others go first.</summary>
+    /// <summary>Prefers other nodes from now on, because this one was unreachable or unavailable.</summary>
     internal void Avoid(Uri endpoint)
     {
         if (endpoint == _leader)
@@ -31,12 +34,12 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
         var chosen = FirstInTurn(current);
         if (endpoints[chosen] == endpoint)
         {
-            // Who comes second finds the turn already taken.
+            // If several calls fail at once, only the first advances the index.
             _ = Interlocked.CompareExchange(ref _current, (chosen + 1) % endpoints.Length, current);
         }
     }
 
-    /// <summary>An answer named the leader by id or by address.</summary>
+    /// <summary>Records the leader that a response named by id or by address.</summary>
     internal void LearnLeader(string? named, Uri? url)
     {
         if (!followLeader || (named is null && url is null))
@@ -57,7 +60,7 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
 
         if (url?.Scheme == Uri.UriSchemeHttp && endpoints.All(each => each.Scheme == Uri.UriSchemeHttps))
         {
-            // A node that has changed over to TLS may not have told the others yet: what it is shown must not go in clear.
+            // A node that has switched to TLS may not have announced it yet. Never downgrade to plain HTTP.
             return;
         }
 
@@ -67,11 +70,13 @@ internal sealed class EndpointBook(ImmutableArray<Uri> endpoints, bool followLea
         }
     }
 
-    /// <summary>Whether a leader was named whose address is not known. Of many callers one is told so, and finds out.</summary>
+    /// <summary>
+    /// Whether a leader was named whose address is unknown. Returns true to only one caller, which then looks it up.
+    /// </summary>
     internal bool TakeUnresolvedLeader() =>
         Volatile.Read(ref _unresolved) is not null && Interlocked.Exchange(ref _unresolved, null) is not null;
 
-    /// <summary>A node told the members' addresses.</summary>
+    /// <summary>Records the members' addresses.</summary>
     internal void LearnMembers(ClusterStatus status)
     {
         var urls = ImmutableDictionary.CreateBuilder<string, Uri>();

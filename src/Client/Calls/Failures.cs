@@ -1,15 +1,17 @@
 namespace RaftCluster.Client;
 
-/// <summary>What went wrong at which node, so that giving up can say why.</summary>
+/// <summary>
+/// Collects the last failure of a call at each node, and builds the exception to throw when retries end.
+/// </summary>
 internal sealed class Failures
 {
     private readonly Dictionary<Uri, Attempt> _last = [];
     private Uri? _lastEndpoint;
 
-    /// <summary>Whether some attempt left open that the write happens.</summary>
+    /// <summary>Whether any attempt may have applied the write.</summary>
     internal bool LeftOpen { get; private set; }
 
-    /// <summary>What a node said of a write that is applied. No later failure changes that.</summary>
+    /// <summary>The error of a node that reported the write as applied. No later failure overrides it.</summary>
     internal RaftClusterException? Applied { get; private set; }
 
     internal void Note(Uri endpoint, Attempt attempt, bool leavesOpen)
@@ -23,12 +25,15 @@ internal sealed class Failures
         LeftOpen |= leavesOpen || Applied is not null;
     }
 
-    /// <summary>The failure of a call that was tried until its patience ended. Unless left open, a write was certainly not applied.</summary>
+    /// <summary>
+    /// Returns the exception for a call that timed out. Unless <see cref="LeftOpen"/> is set, a write was certainly not
+    /// applied.
+    /// </summary>
     internal RaftClusterException AsException() => Applied ?? (LeftOpen ? Unknown() : Unavailable());
 
     private OutcomeUnknownException Unknown()
     {
-        // The newest word about the outcome itself, where a node said one.
+        // Prefer a node's own report of the unknown outcome, if the last attempt has one.
         var last = _last[_lastEndpoint!];
         return last is Attempt.Answered { Problem.Outcome: Outcome.Unknown } answer
             ? new OutcomeUnknownException(answer.Failure, _lastEndpoint)
@@ -44,7 +49,7 @@ internal sealed class Failures
 
     private RaftClusterException Unavailable()
     {
-        // What a node said is worth more than the silence of others.
+        // A node's response is more informative than the silence of the others.
         var last = _last[_lastEndpoint!];
         if (last is not Attempt.Answered)
         {

@@ -9,33 +9,37 @@ using System.Text.Unicode;
 
 namespace RaftCluster.Client;
 
-/// <summary>A write that may share a request with others: what it is as an item of <c>POST /v1/batch</c>.</summary>
+/// <summary>A write in the form of an item of <c>POST /v1/batch</c>.</summary>
 /// <param name="Operation">put or delete.</param>
-/// <param name="Key">The row's key, of kv.</param>
+/// <param name="Key">The row's key in the table kv.</param>
 /// <param name="Value">A put's value.</param>
 /// <param name="ContentType">Its media type; null for none.</param>
 internal sealed record GatheredWrite(string Operation, string Key, ReadOnlyMemory<byte> Value, string? ContentType);
 
 /// <summary>
-/// Sends writes that are called at the same time in one request a node: whatever is called while one is under way is the next one. A
-/// node gathers what it proposes in the same way, so that little time is lost by it, and a request less for each write is won. Each write
-/// has its own answer, as if it had been sent alone, and is tried again by itself.
+/// Batches concurrent writes, per node: the writes that arrive while a request is in flight form the next request. A
+/// node batches its proposals in the same way, so this adds little latency and saves requests. Each write gets its own
+/// response, as if it had been sent alone, and is retried individually.
 /// </summary>
 internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, CancellationToken, Task<Attempt>> send)
 {
-    /// <summary>The longest value: of longer ones the bytes cost, not the requests.</summary>
+    /// <summary>
+    /// The maximum size of a batched value. For larger values the bytes dominate the cost, not the requests.
+    /// </summary>
     internal const int LongestValue = 16 << 10;
 
-    /// <summary>The most requests under way to a node.</summary>
+    /// <summary>The maximum number of requests in flight to one node.</summary>
     internal const int MostUnderWay = 8;
 
     /// <summary>
-    /// So long, and no longer, is the answer to one request waited for before the next one goes: what is called at a node far away is
-    /// not held up by the way there and back.
+    /// How long the next batch waits for the previous one's response. The limit keeps a distant node's round trip from
+    /// delaying writes.
     /// </summary>
     internal static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>The most writes of a request: one that breaks leaves no more open than that.</summary>
+    /// <summary>
+    /// The maximum number of writes in a batch, which limits how many outcomes a broken request leaves unknown.
+    /// </summary>
     internal const int MostItems = 256;
 
     private const int MostBytes = 1 << 20;
@@ -50,9 +54,9 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
     /// <summary>Tries a write at a node, together with others.</summary>
     /// <param name="call">The write.</param>
     /// <param name="endpoint">The node.</param>
-    /// <param name="limit">How long it may take.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>What it came to; null when nothing was done and it has to be sent alone.</returns>
+    /// <param name="limit">The time limit of the attempt.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The attempt's result; null if nothing was applied and the write must be sent unbatched.</returns>
     internal async Task<Attempt?> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation)
     {
         var lane = _lanes.GetOrAdd(endpoint, static _ => new Lane());
@@ -76,7 +80,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         }
         catch (OperationCanceledException stopped) when (either.IsCancellationRequested)
         {
-            // Still waiting, it is not sent any more.
+            // If the write is still queued, claiming it here keeps it from being sent.
             var isSent = !waiting.TryTake();
             cancellation.ThrowIfCancellationRequested();
             return isSent ? new Attempt.Lost("no response in time", stopped) : new Attempt.NotSent("no capacity for it in time", stopped);
@@ -87,7 +91,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
     {
         while (Take(lane, endpoint) is { } batch)
         {
-            // A request of many callers is in no one's trace, and waits for no one's thread.
+            // A batch serves many callers, so it must not inherit one caller's trace or synchronization context.
             var (trace, context) = (Activity.Current, SynchronizationContext.Current);
             Activity.Current = null;
             SynchronizationContext.SetSynchronizationContext(null);
@@ -133,7 +137,10 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         }
     }
 
-    /// <summary>Whether the last request has been under way for so long that the next one goes beside it; if not, it is looked at again then.</summary>
+    /// <summary>
+    /// Whether the last request has been in flight so long that the next should be sent in parallel. If not, schedules
+    /// another check.
+    /// </summary>
     private bool IsLate(Lane lane, Uri endpoint)
     {
         var left = Patience - time.GetElapsedTime(lane.SentAt);
@@ -177,7 +184,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         }
         catch (Exception failure)
         {
-            // Whoever waits for one of them is told.
+            // Fail every write of the batch.
             batch.ForEach(waiting => waiting.End.TrySetException(failure));
         }
         finally
@@ -206,14 +213,14 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         };
         if (attempt is Attempt.Answered { Status: HttpStatusCode.NotFound })
         {
-            // A node of an earlier version: for a while each write goes alone.
+            // The node is too old to support batches, so send writes individually for a while.
             lock (lane)
             {
                 lane.PlainSince = time.GetTimestamp();
             }
         }
 
-        // One that can't be understood has them all refused: sent alone, each is told what it deserves.
+        // One invalid item fails the entire batch. Resend the writes individually, so that each gets its own response.
         batch.ForEach(waiting => waiting.End.TrySetResult(isRefused ? null : attempt));
     }
 
@@ -231,7 +238,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
             wrong = failure;
         }
 
-        // Something between this client and the node wrote another answer: what became of them, nobody told.
+        // Something between the client and the node replaced the response, so the outcomes are unknown.
         var lost = own.Length == batch.Count
             ? null
             : new Attempt.Lost("the response does not have a result for each item", wrong ?? new InvalidDataException($"{own.Length} of {batch.Count}"));
@@ -241,7 +248,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         }
     }
 
-    /// <summary>What a node would have answered to one of them by itself.</summary>
+    /// <summary>Builds the response that the node would have returned for the item if it had been sent alone.</summary>
     private static Attempt.Answered OwnAnswer(Attempt.Answered answer, JsonElement item)
     {
         var status = (HttpStatusCode)item.GetProperty("status").GetInt32();
@@ -280,7 +287,10 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         return text.WrittenSpan.ToArray();
     }
 
-    /// <summary>Writes an item, the same each time: an idempotency key is of one text.</summary>
+    /// <summary>
+    /// Serializes an item. The output must be identical on every retry, because an idempotency key is bound to the
+    /// request's text.
+    /// </summary>
     private static void Write(Utf8JsonWriter json, Call call)
     {
         var item = call.Item!;
@@ -312,27 +322,29 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         json.WriteEndObject();
     }
 
-    /// <summary>What goes to one node; locked by itself.</summary>
+    /// <summary>The queue and state for one node. Lock the object itself to access it.</summary>
     private sealed class Lane
     {
         public Queue<Waiting> Queue { get; } = new();
 
         public int UnderWay { get; set; }
 
-        /// <summary>When the last request went.</summary>
+        /// <summary>When the last request was sent.</summary>
         public long SentAt { get; set; }
 
         /// <summary>Whether the timer runs.</summary>
         public bool IsTimed { get; set; }
 
-        /// <summary>For what waits. It holds nothing once it has run, and so needs no end.</summary>
+        /// <summary>
+        /// Flushes the queued writes. It holds no resources once it has fired, so it is never disposed.
+        /// </summary>
         public ITimer? Timer { get; set; }
 
-        /// <summary>Since when the node is known to have no batches; null when it is not.</summary>
+        /// <summary>When the node was found not to support batches; null if it was not.</summary>
         public long? PlainSince { get; set; }
     }
 
-    /// <summary>A write that waits for room, or for its answer.</summary>
+    /// <summary>A write that is queued or waiting for its response.</summary>
     private sealed class Waiting(Call call, long since, TimeSpan limit)
     {
         private int _taken;
@@ -343,7 +355,7 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
 
         public TimeSpan Left(TimeProvider time) => limit - time.GetElapsedTime(since) is { Ticks: > 0 } left ? left : TimeSpan.FromMilliseconds(1);
 
-        /// <summary>Takes it, to send it or never to; whoever comes second can't.</summary>
+        /// <summary>Claims the write, either to send it or to withdraw it. Only the first caller succeeds.</summary>
         public bool TryTake() => Interlocked.Exchange(ref _taken, 1) == 0;
     }
 }

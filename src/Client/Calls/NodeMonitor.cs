@@ -4,11 +4,14 @@ using System.Net;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Tells a silent node from a slow one, for all calls of a client. A node is silent when it leaves a probe unanswered
-/// while another node answers one. So a slow link, or a pause of this process, makes no node silent. A node that has
-/// lost its leader while another one has a leader is cut off, and counts as silent too: it would keep a wait for ever.
+/// The client's failure detector, shared by all calls. It distinguishes a silent node from a slow one: a node is silent
+/// if it fails to respond to a probe while another node, the witness, does respond. So a slow link or a pause of this
+/// process marks no node as silent. A node that has no leader while another has one is cut off, and is treated as
+/// silent, because a wait on it would never end.
 /// </summary>
-/// <remarks>It has no timer: attempts that wait drive it, so an idle client and a quick call send no probe.</remarks>
+/// <remarks>
+/// The monitor has no timer. Waiting attempts drive it, so an idle client or a quick call sends no probes.
+/// </remarks>
 internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http, Transport? transport = null)
 {
     private const int LongestProbeResponse = 64 << 10;
@@ -28,7 +31,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     /// <summary>Whether a call could go to another node.</summary>
     internal bool HasAlternative(Uri endpoint) => options.Endpoints.Any(other => other != endpoint);
 
-    /// <summary>Bytes came from a node.</summary>
+    /// <summary>Records that bytes were received from a node.</summary>
     internal void Heard(Uri endpoint)
     {
         var node = NodeAt(endpoint);
@@ -46,7 +49,9 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     /// <summary>When bytes last came from a node; <see cref="long.MinValue"/> for never.</summary>
     internal long HeardAt(Uri endpoint) => Volatile.Read(ref NodeAt(endpoint).HeardAt);
 
-    /// <summary>Whether new calls are to avoid a node. Asking probes it, so that its return is noticed.</summary>
+    /// <summary>
+    /// Whether new calls should avoid a node. Also probes an avoided node, so that its recovery is noticed.
+    /// </summary>
     internal bool IsAvoided(Uri endpoint)
     {
         if (!_hasSeenSilence || NodeAt(endpoint) is not { IsGivenUp: true } node)
@@ -58,7 +63,9 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         return true;
     }
 
-    /// <summary>Takes the next step in judging a node at which an attempt has waited for an interval or more.</summary>
+    /// <summary>
+    /// Advances failure detection for a node at which an attempt has waited for at least one interval.
+    /// </summary>
     /// <returns>Whether the node is silent.</returns>
     internal bool Check(Uri endpoint)
     {
@@ -72,7 +79,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         if (SuspectedAt(node) is { } suspectedAt && !IsRecent(suspectedAt))
         {
             var overdueAt = suspectedAt + (long)(Interval.TotalSeconds * _time.TimestampFrequency);
-            // The slower the witness was, the longer the suspect has had.
+            // The slower the witness responded, the more time the suspect gets.
             if (HasWitness(node, overdueAt, probe => _time.GetElapsedTime(probe.SentAt) >= probe.Duration * 3))
             {
                 lock (_gate)
@@ -95,7 +102,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         return node.IsGivenUp;
     }
 
-    /// <summary>When the node was first found not to have been heard for an interval; null while it is heard.</summary>
+    /// <summary>When the node was first found inactive for an interval; null while it is active.</summary>
     private long? SuspectedAt(Node node)
     {
         lock (_gate)
@@ -110,7 +117,10 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         }
     }
 
-    /// <summary>Whether another node shows that the fault is the suspect's, by a probe from a given time on.</summary>
+    /// <summary>
+    /// Whether another node's probe, sent at or after <paramref name="since"/>, proves that the problem is at the
+    /// suspect. Probes the nodes that have no such result.
+    /// </summary>
     private bool HasWitness(Node suspect, long since, Func<AnsweredProbe, bool> shows)
     {
         var isShown = false;
@@ -129,9 +139,9 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         return isShown;
     }
 
-    /// <summary>Sends one probe at a time, and one in an interval.</summary>
+    /// <summary>Probes a node, unless a probe is in flight or one was sent within the interval.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="unlessSince">A probe from before this time does not count as the interval's.</param>
+    /// <param name="unlessSince">A probe sent before this time does not count as recent.</param>
     private void Probe(Node node, long? unlessSince)
     {
         lock (_gate)
@@ -148,7 +158,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         // The probe belongs to no caller's trace or synchronization context.
         if (transport is { HasBlocked: true })
         {
-            // Blocking calls and renewals must leave a silent node while the thread pool is starved, too.
+            // Blocking calls and renewals must be able to abandon a silent node even while the thread pool is starved.
             var thread = new Thread(() => BlockingCalls.Run(() => ProbeAsync(node)))
             {
                 IsBackground = true,
@@ -184,7 +194,8 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             using var timeout = new CancellationTokenSource(_probeTimeout + Interval, _time);
             using var request = Requests.Message(options, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
             using var response = await SendProbeAsync(request, node.Endpoint, timeout.Token);
-            // A node that is not ready, or rejects the probe, is there. A proxy may speak for one that is not.
+            // A node that is not ready, or rejects the probe, is still alive. A 502 or 504 may come from a proxy in
+            // front of a dead one.
             if (response.StatusCode is HttpStatusCode.BadGateway or HttpStatusCode.GatewayTimeout)
             {
                 return;
@@ -199,7 +210,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         }
         catch (Exception)
         {
-            // The node has said nothing. Whatever else went wrong, the calls themselves meet it and report it.
+            // The probe got no response. The calls themselves will run into any other error and report it.
         }
         finally
         {

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace RaftCluster.Client;
 
-/// <summary>The proxy that the environment names, but never for this machine's own addresses: no proxy elsewhere reaches those.</summary>
+/// <summary>The environment's proxy, bypassed for loopback addresses, which a remote proxy can't reach.</summary>
 internal sealed class OutsideProxy : IWebProxy
 {
     /// <inheritdoc/>
@@ -12,7 +12,7 @@ internal sealed class OutsideProxy : IWebProxy
         set => HttpClient.DefaultProxy.Credentials = value;
     }
 
-    /// <summary>How a node is reached, for what goes wrong on the way: empty for directly.</summary>
+    /// <summary>Returns a note about the proxy for error messages; empty if the node is reached directly.</summary>
     internal static string Way(Uri endpoint) => !endpoint.IsLoopback && !HttpClient.DefaultProxy.IsBypassed(endpoint) && HttpClient.DefaultProxy.GetProxy(endpoint) is { } proxy
         ? $" (by way of the proxy {proxy.Authority}, as http_proxy and its kin name it; no_proxy leaves nodes out)"
         : "";

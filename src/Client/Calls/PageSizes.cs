@@ -1,23 +1,23 @@
 namespace RaftCluster.Client;
 
-/// <summary>How many rows each page of a listing has: so many that neither the pages nor the way to the node cost much.</summary>
-/// <param name="stated">The caller's own wish; null for none.</param>
+/// <summary>Adapts the page size of a listing to the size of its rows, aiming at about 1 MiB per page.</summary>
+/// <param name="stated">The page size that the caller specified; null to adapt it.</param>
 internal sealed class PageSizes(int? stated)
 {
-    /// <summary>An answer that is longer is not read to its end, but asked for in smaller pages.</summary>
+    /// <summary>A larger response is abandoned, and requested again in smaller pages.</summary>
     internal const int LongestAnswer = 16 << 20;
 
     private const int First = 256;
     private const int WantedBytes = 1 << 20;
     private const int MostRows = 100_000;
 
-    /// <summary>The next page's.</summary>
+    /// <summary>The size of the next page.</summary>
     internal int Next { get; private set; } = stated ?? First;
 
-    /// <summary>The longest answer that is read; null for any.</summary>
+    /// <summary>The maximum response size in bytes; null for no limit.</summary>
     internal int? Longest => stated is null && Next > 1 ? LongestAnswer : null;
 
-    /// <summary>A page was read.</summary>
+    /// <summary>Adjusts the size after a page was read.</summary>
     internal void Took(int rows, int bytes)
     {
         if (stated is null && rows > 0)
@@ -26,9 +26,9 @@ internal sealed class PageSizes(int? stated)
         }
     }
 
-    /// <summary>A page was longer than <see cref="Longest"/>.</summary>
+    /// <summary>Reduces the size after a response exceeded <see cref="Longest"/>.</summary>
     internal void WasTooLong() => Next = Math.Max(1, Next / 16);
 }
 
-/// <summary>An answer was longer than the call has room for.</summary>
+/// <summary>A response exceeded the call's size limit.</summary>
 internal sealed class AnswerTooLongException : Exception;

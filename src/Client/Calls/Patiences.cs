@@ -1,13 +1,14 @@
 namespace RaftCluster.Client;
 
-/// <summary>How long calls may take, as timers can count it.</summary>
+/// <summary>Converts callers' timeouts to values that timers accept.</summary>
 internal static class Patiences
 {
-    /// <summary>Stands for no limit. Timers run twice as long at most, which leaves room for sums.</summary>
+    /// <summary>Represents no timeout. It is about half of a timer's maximum, so sums don't overflow.</summary>
     internal static readonly TimeSpan Endless = TimeSpan.FromDays(24);
 
     /// <summary>
-    /// What a caller stated, which may be <see cref="Timeout.InfiniteTimeSpan"/> or <see cref="TimeSpan.MaxValue"/>.
+    /// Caps a timeout, which may be <see cref="Timeout.InfiniteTimeSpan"/> or <see cref="TimeSpan.MaxValue"/>, at
+    /// <see cref="Endless"/>.
     /// </summary>
     internal static TimeSpan Of(TimeSpan stated) =>
         stated == Timeout.InfiniteTimeSpan || stated > Endless ? Endless : stated;

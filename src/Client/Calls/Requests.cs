@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>Builds calls from what callers ask for, and reads the bodies of their answers.</summary>
+/// <summary>Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies.</summary>
 internal sealed class Requests(RaftClusterOptions options, SessionKeeper session)
 {
     private static readonly UriCreationOptions _asWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
@@ -21,7 +21,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         {
             Name = name,
             Headers = Stated(
-                // Linearizable is the node's default. Stated, it would override the r of a table without a leader.
+                // Linearizable is the node's default. Sending it explicitly would override the r of a table without a
+                // leader.
                 ("Raft-Consistency", read.Consistency is null && consistency is Consistency.Linearizable ? null : WireNames.Of(consistency)),
                 ("Raft-Max-Staleness", read.MaxStaleness is { } most ? WireNames.Of(most) : null),
                 ("Raft-R", read.R?.ToString()),
@@ -44,7 +45,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
 
         if (name == "table.define")
         {
-            // Without it, a node of 0.3.0 takes some definitions for the way in which 0.2.0 ends a sharing.
+            // Without this header, a 0.3.0 node interprets some definitions as a 0.2.0 request to stop sharing.
             headers.Add(("User-Agent", "RaftCluster.Client"));
         }
 
@@ -57,7 +58,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         foreach (var fence in write.Fences.IsDefault ? [] : write.Fences)
         {
             headers.Add(("Raft-Fence", Header(fence)));
-            // Another client's grant may be of another site, which is the row's home.
+            // Use only this client's grants: another client's may come from another site, the row's home.
             granted ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
         }
 
@@ -94,8 +95,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
     };
 
     /// <summary>
-    /// Marks the first attempt of a write that may add to a sum without a leader. Under a key of the caller's, another
-    /// call may have done that already.
+    /// Returns false, meaning "first attempt", for a write that may add to a sum in a table without a leader. Returns
+    /// null for other writes, and if another call may have used the caller's idempotency key.
     /// </summary>
     private static bool? MarkOfFirst(HttpMethod method, string target, WriteOptions write) =>
         !write.Idempotency.MayBeUsed && (method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null)
@@ -103,7 +104,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
             : null;
 
     /// <summary>
-    /// A fence that ties its writes to the history of its grant, since a restore gives numbers out again.
+    /// Creates a fence that is bound to the history in which it was granted, because a restore reuses fence numbers.
     /// </summary>
     internal Fence FenceOf(string name, long number, string? granted) =>
         new(name, number) { Grant = (session, granted) };
@@ -126,7 +127,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         : throw new ArgumentException("A fence names a lock and a number from 1, as a handle's does.", nameof(fence));
 
     /// <summary>A request to one node, without headers and body.</summary>
-    /// <param name="options">Which HTTP is spoken.</param>
+    /// <param name="options">The options that select the HTTP version.</param>
     /// <param name="method">The verb.</param>
     /// <param name="endpoint">The node's base URL; its path, if it has one, comes before the target.</param>
     /// <param name="target">Path and query, percent-encoded: sent as they are.</param>
@@ -145,12 +146,14 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
         return message;
     }
 
-    /// <summary>An answer's body.</summary>
-    /// <param name="answer">The answer.</param>
-    /// <param name="type">How it is read.</param>
-    /// <param name="outcome">What became of the write that it answers.</param>
-    /// <param name="expected">What it is, for the message when it is something else; null when there is no better word than JSON.</param>
-    /// <exception cref="RaftClusterException">It is something else.</exception>
+    /// <summary>Deserializes a response body.</summary>
+    /// <param name="answer">The response.</param>
+    /// <param name="type">The JSON metadata for the type.</param>
+    /// <param name="outcome">The write's outcome, for the exception.</param>
+    /// <param name="expected">
+    /// A description of the expected body, for the error message; null for a generic one.
+    /// </param>
+    /// <exception cref="RaftClusterException">The body does not have the expected shape.</exception>
     internal static T Body<T>(
         Attempt.Answered answer, JsonTypeInfo<T> type, Outcome outcome = Outcome.Unspecified, string? expected = null)
     {

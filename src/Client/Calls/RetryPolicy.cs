@@ -5,29 +5,34 @@ namespace RaftCluster.Client;
 /// <summary>What to do after an attempt.</summary>
 internal enum Verdict
 {
-    /// <summary>It is the answer.</summary>
+    /// <summary>The response is the call's result.</summary>
     Done,
 
     /// <summary>Sending the request again is safe and may help.</summary>
     Retry,
 
-    /// <summary>It failed for good; for a write, its outcome is known.</summary>
+    /// <summary>The call failed permanently. For a write, the outcome is known.</summary>
     Fail,
 
-    /// <summary>A write of which nobody can say whether it happened: it must not be sent again.</summary>
+    /// <summary>The write's outcome is unknown, and it must not be sent again.</summary>
     Unknown,
 }
 
-/// <summary>The table: what an attempt came to → what to do. Nothing here waits or sends.</summary>
+/// <summary>
+/// Decides from an attempt's result whether to return, retry or fail. It does no I/O; <see cref="Dispatcher"/> acts on
+/// the decision.
+/// </summary>
 internal static class RetryPolicy
 {
-    /// <summary>The problem of a fence that does not hold: a 412 that is no precondition on a row.</summary>
+    /// <summary>
+    /// The error code of a stale fence. Its status is 412, but it is not a failed precondition on a row.
+    /// </summary>
     internal const string FencedCode = "fenced";
 
-    /// <summary>The problem of a lock that another holds.</summary>
+    /// <summary>The error code of a lock that another owner holds.</summary>
     internal const string HeldCode = "held";
 
-    /// <summary>The problem of a disk that is low.</summary>
+    /// <summary>The error code of a node that is low on disk space.</summary>
     internal const string DiskFullCode = "disk-full";
 
     internal static Verdict Decide(CallKind kind, Attempt attempt) => (attempt, kind) switch
@@ -37,24 +42,25 @@ internal static class RetryPolicy
         (Attempt.Lost, _) => Verdict.Retry,
         (Attempt.Answered answer, _) when IsAnswer(answer) => Verdict.Done,
         (Attempt.Answered answer, CallKind.Read) => AfterRead(answer),
-        // A table without a leader keeps no idempotency keys: sent again, this would be a new write.
+        // A table without a leader stores no idempotency keys, so a retry would be a new write.
         (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
-        // The write is applied at its home, and a repeat under its key waits on until it has come to this site.
+        // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
+        // this site.
         (Attempt.Answered { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
             Verdict.Retry,
         (Attempt.Answered answer, CallKind.Write) => AfterWrite(answer),
-        // What a plain write must leave unknown, a second sending finds out.
+        // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
         (Attempt.Answered answer, CallKind.RepeatableWrite) =>
             AfterWrite(answer) is var verdict and not Verdict.Unknown ? verdict : Verdict.Retry,
         _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
     };
 
-    /// <summary>Whether the failure is the cluster's state rather than the request's fault.</summary>
+    /// <summary>Whether the failure is caused by the cluster's state rather than by the request.</summary>
     internal static bool IsUnavailable(HttpStatusCode status) => status
         is HttpStatusCode.TooManyRequests or HttpStatusCode.BadGateway
         or HttpStatusCode.ServiceUnavailable or HttpStatusCode.GatewayTimeout;
 
-    /// <summary>Whether an attempt leaves open that the write happens, now or later.</summary>
+    /// <summary>Whether the attempt may have applied the write, or may still do so.</summary>
     internal static bool LeavesOpen(CallKind kind, Attempt attempt) => kind is not CallKind.Read && attempt switch
     {
         Attempt.Lost => true,
@@ -63,16 +69,16 @@ internal static class RetryPolicy
     };
 
     /// <summary>
-    /// Whether an answer to a repeated write settles what its earlier attempts left open: it is what became of the key, as one
-    /// that says "applied" always is. A refusal of the request as such is not, for the node looked at the request, or at its
-    /// table, and not at the key. Nor is a refusal by a table without a leader, which keeps no keys: what stands
-    /// against the repeat there may be its own first attempt.
+    /// Whether the response to a retry also settles the outcome of earlier attempts. It does if the node consulted the
+    /// idempotency key, or reports "applied". A rejection of the request itself does not, because the node checked only
+    /// the request or its table. Neither does a rejection by a table without a leader, which stores no keys: the retry
+    /// may be conflicting with its own first attempt.
     /// </summary>
     internal static bool Settles(Call call, Attempt.Answered answer) => answer.Headers.Replayed || answer.Problem?.Outcome is Outcome.Applied || answer.Status switch
     {
         _ when answer.Problem?.Outcome is Outcome.Unknown => false,
         HttpStatusCode.PreconditionFailed => answer.Problem?.Field is not "Raft-Resolve",
-        // The log decides these, after it has looked for the key.
+        // The state machine returns these codes only after it has checked the key.
         HttpStatusCode.Conflict => answer.Problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
         HttpStatusCode.NotFound => answer.Problem?.Code switch
         {
@@ -87,7 +93,7 @@ internal static class RetryPolicy
     private static bool IsAnswer(Attempt.Answered answer) =>
         (int)answer.Status is >= 200 and < 300
         || answer.Status is HttpStatusCode.NotModified
-        // What is not there is an answer; a path that the node does not know is a fault of this side, or an older node.
+        // A missing row is a valid result. An unknown path is a client bug or an older node.
         || (answer.Status is HttpStatusCode.NotFound && answer.Problem?.Code is not "no-such-resource")
         || (answer.Status is HttpStatusCode.PreconditionFailed && answer.Problem?.Code is not FencedCode);
 
@@ -100,10 +106,10 @@ internal static class RetryPolicy
     {
         Outcome.Unknown => Verdict.Unknown,
         Outcome.Applied => Verdict.Fail,
-        // Whoever asks for a lock says how long it waits for it: to ask on is not for this table to decide.
-        // A full disk clears by itself, but not while a caller waits.
+        // The caller of a lock chooses its own wait, so don't retry "held". A full disk may clear, but not within a
+        // call's timeout.
         Outcome.NotApplied => answer.Failure is { Retryable: true, Code: not (HeldCode or DiskFullCode) } ? Verdict.Retry : Verdict.Fail,
-        // Nobody vouches for the write: a refusal of the request itself is certain, a fault behind it is not.
+        // The response states no outcome. A 4xx certainly did not apply the write, but a 5xx may have.
         _ when answer.Status is HttpStatusCode.TooManyRequests => Verdict.Retry,
         _ when (int)answer.Status < 500 => Verdict.Fail,
         _ => Verdict.Unknown,

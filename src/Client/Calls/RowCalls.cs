@@ -4,7 +4,9 @@ using System.Runtime.CompilerServices;
 
 namespace RaftCluster.Client;
 
-/// <summary>What can be done to the rows of one table, the built-in <c>kv</c> or another: they differ in their path alone.</summary>
+/// <summary>
+/// Implements the row operations for one table. The built-in <c>kv</c> and other tables differ only in their path.
+/// </summary>
 internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, Requests requests)
 {
     private readonly bool _isOpaque = path == "/v1/kv";
@@ -203,8 +205,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     }
 
     /// <summary>
-    /// Whether a write of one row may go in one request with others. One with a key of its caller's may be sent again by a client that
-    /// does not gather, and must then be the same request.
+    /// Whether a single-row write may be batched. A write with a caller-supplied idempotency key may not: a client that
+    /// does not batch may retry it, and the request must then be identical.
     /// </summary>
     private bool MayShare(WriteOptions options) => dispatcher.Options.GatherWrites && name == "kv" && options is
     {
@@ -231,7 +233,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             case HttpStatusCode.PreconditionFailed:
                 return new PutResult.Refused(answer.Headers.ETag) { Replayed = replayed };
             case HttpStatusCode.NotFound:
-                // A put makes its row: what is absent is its table, or its lease.
+                // A put creates its row, so the missing thing is the table or the lease.
                 throw new RaftClusterException(answer.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
             default:
                 var body = Requests.Body(answer, ClientJson.Default.PutBody, Outcome.Applied);
@@ -249,7 +251,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     }
 
     /// <summary>Whether there is no such row.</summary>
-    /// <exception cref="RaftClusterException">There is no such table: its name was mistyped, or it was not made yet.</exception>
+    /// <exception cref="RaftClusterException">The table does not exist.</exception>
     private static bool IsAbsent(Attempt.Answered answer) => answer switch
     {
         { Status: not HttpStatusCode.NotFound } => false,
@@ -257,7 +259,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         _ => true,
     };
 
-    /// <summary>A list of no rows is an empty list: when it is absent, its table is.</summary>
+    /// <summary>An empty listing is a 200, so a 404 means that the table does not exist.</summary>
     private static RangeBody ListBody(Attempt.Answered answer) => answer.Status is HttpStatusCode.NotFound
         ? throw new RaftClusterException(answer.Failure, endpoint: null)
         : Requests.Body(answer, ClientJson.Default.RangeBody);

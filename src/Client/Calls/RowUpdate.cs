@@ -6,7 +6,8 @@ using RaftCluster.Shared;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Reads, changes and writes a row on the condition that it is still what was read, until that holds.
+/// Optimistic read-modify-write: reads a row, changes it, and writes it if it is unchanged since the read. Retries
+/// until that succeeds.
 /// </summary>
 internal static class RowUpdate
 {
@@ -54,7 +55,7 @@ internal static class RowUpdate
             }
             catch (RaftClusterException ended) when (ended.Code is "lease-absent" && write.Lease != options.Lease)
             {
-                // The row went with its lease after it was read.
+                // The row's lease ended after the read, which deleted the row. Read again.
             }
 
             var pause = Backoff.Of(pauses, _firstPause, _longestPause, Random.Shared.NextDouble());
@@ -62,7 +63,7 @@ internal static class RowUpdate
         }
     }
 
-    /// <summary>The row with what the change made different; columns that the type lacks stay.</summary>
+    /// <summary>Applies a typed change to a row, preserving the columns that the type lacks.</summary>
     internal static byte[] Typed<T>(Row? read, Func<T?, T> change, JsonTypeInfo<T> type)
     {
         if (read is null)
@@ -75,8 +76,8 @@ internal static class RowUpdate
     }
 
     /// <summary>
-    /// The row that versions merge to. Columns that the type lacks come from the version that was taken, or else from
-    /// the first.
+    /// Merges versions into one row. Columns that the type lacks come from the version that equals the result, or else
+    /// from the first.
     /// </summary>
     internal static byte[] Merged<T>(List<JsonElement> versions, Func<IReadOnlyList<T>, T> merge, JsonTypeInfo<T> type)
     {
@@ -89,7 +90,10 @@ internal static class RowUpdate
             : Overlay(JsonObject.Create(versions[taken])!, before[taken], after);
     }
 
-    /// <summary>The answer to a put does not tell it. A row that keeps its lease has at most what was read.</summary>
+    /// <summary>
+    /// Estimates the row's remaining time, which a put's response does not include. A row that keeps its lease has at
+    /// most the time that was read.
+    /// </summary>
     private static TimeSpan? TimeLeftAfter(WriteOptions write, Row? read) => write.TimeToLive switch
     {
         null => write.Lease is not null && write.Lease == read?.Lease ? read.TimeLeft : null,

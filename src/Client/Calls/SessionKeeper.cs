@@ -3,15 +3,17 @@ using System.Net;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Keeps the newest session token. Answers to calls made at once arrive in any order, so an older token must not
-/// replace a newer one: the revision that comes beside it tells.
+/// Tracks the client's newest session token. Responses to concurrent calls arrive in any order, so the revision that
+/// accompanies each token decides whether it replaces the current one.
 /// </summary>
 internal sealed class SessionKeeper
 {
-    /// <summary>A token begins with its format and the cluster's id, which a restore draws anew.</summary>
+    /// <summary>A token starts with its format and the cluster's id, which a restore regenerates.</summary>
     private const int HistoryLength = 12;
 
-    /// <summary>Then comes a mark that a new cluster draws. Only the tokens of an empty node may lack it.</summary>
+    /// <summary>
+    /// A random marker follows, which each new cluster generates. Only the tokens of an empty node may lack it.
+    /// </summary>
     private const int MarkedHistoryLength = 17;
 
     private volatile Held? _held;
@@ -19,19 +21,24 @@ internal sealed class SessionKeeper
     internal string? Token
     {
         get => _held?.Token;
-        // A token from elsewhere: its revision is not known here.
+        // The revision of a token from another client is unknown.
         set => _held = value is null ? null : new Held(value, Revision: null);
     }
 
-    /// <summary>Whether the cluster was restored, recovered or made anew since it gave out the request's session token.</summary>
+    /// <summary>
+    /// Whether the node rejected the session token because the cluster was restored, recovered or recreated since it
+    /// was issued.
+    /// </summary>
     internal static bool IsRefused(Problem? problem) =>
         problem is { Status: (int)HttpStatusCode.BadRequest, Field: "Raft-Session" };
 
-    /// <summary>An answer carried a token.</summary>
+    /// <summary>Adopts a response's token, if it is newer or belongs to another history.</summary>
     /// <param name="token">The token.</param>
-    /// <param name="revision">The revision the answer stands on.</param>
-    /// <param name="advances">Whether the answer is at least as new as any token this client could have had before.</param>
-    /// <param name="refuses">Whether the answer refuses the session token that was sent.</param>
+    /// <param name="revision">The response's revision.</param>
+    /// <param name="advances">
+    /// Whether the response is at least as new as any token this client could have had before.
+    /// </param>
+    /// <param name="refuses">Whether the response rejects the session token that was sent.</param>
     internal void Observe(string? token, long? revision, bool advances, bool refuses = false)
     {
         if (token is null)

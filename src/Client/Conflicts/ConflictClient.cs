@@ -7,12 +7,12 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Conflicts between writers who did not know of each other: <c>/v1/conflicts</c>. Tables that clusters share have them, and tables without a
-/// leader.
+/// Lists and resolves conflicts (<c>/v1/conflicts</c>). A conflict is a row with several versions that were written
+/// concurrently. Only shared tables and tables without a leader can have them.
 /// </summary>
 public sealed class ConflictClient
 {
-    /// <summary>The most rows of a page.</summary>
+    /// <summary>The maximum number of rows in a page.</summary>
     private const int MostRows = 1000;
 
     private readonly Dispatcher _dispatcher;
@@ -20,23 +20,29 @@ public sealed class ConflictClient
 
     internal ConflictClient(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
 
-    /// <summary>The rows of a table that have several versions, or versions that lost, by key.</summary>
+    /// <summary>Lists the rows of a table that have concurrent or losing versions, in key order.</summary>
     /// <param name="table">The table's name.</param>
-    /// <param name="start">The key from which to begin; empty for the first.</param>
-    /// <param name="limit">The most rows; null for all.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">There is no such table, or its leader orders all writes.</exception>
+    /// <param name="start">The key to start at; empty starts at the first row.</param>
+    /// <param name="limit">The maximum number of rows; null for no limit.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// The table does not exist, or is an ordinary table, which can't have conflicts.
+    /// </exception>
     public IAsyncEnumerable<RowConflict> ListAsync(
         string table, string start = "", int? limit = null, CancellationToken cancellation = default) =>
         ListWithPrefixAsync(table, "", start, limit, cancellation);
 
-    /// <summary>Lists only the rows whose keys have a prefix, as a token that is limited to those must.</summary>
+    /// <summary>
+    /// Lists the conflicts whose keys have a prefix. A token that is limited to a prefix must use this method.
+    /// </summary>
     /// <param name="table">The table's name.</param>
-    /// <param name="prefix">What their keys begin with.</param>
-    /// <param name="start">The key from which to begin; empty for the first.</param>
-    /// <param name="limit">The most rows; null for all.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">There is no such table, or its leader orders all writes.</exception>
+    /// <param name="prefix">The key prefix.</param>
+    /// <param name="start">The key to start at; empty starts at the first row.</param>
+    /// <param name="limit">The maximum number of rows; null for no limit.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// The table does not exist, or is an ordinary table, which can't have conflicts.
+    /// </exception>
     public async IAsyncEnumerable<RowConflict> ListWithPrefixAsync(
         string table, string prefix, string start = "", int? limit = null,
         [EnumeratorCancellation] CancellationToken cancellation = default)
@@ -64,10 +70,13 @@ public sealed class ConflictClient
         }
     }
 
-    /// <summary>A row with all versions that stand side by side, and the context to replace them; null when there is no such row.</summary>
+    /// <summary>
+    /// Reads a row with all its concurrent versions, and the context needed to replace them. Returns null if the row
+    /// does not exist.
+    /// </summary>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The row's key.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task<RowConflict?> GetAsync(string table, string key, CancellationToken cancellation = default)
     {
         var answer = await _dispatcher.SendAsync(
@@ -81,14 +90,17 @@ public sealed class ConflictClient
         return new RowConflict(key, body.Context ?? throw Requests.Malformed("a context"), body.Versions ?? throw Requests.Malformed("versions"));
     }
 
-    /// <summary>Writes a row in the place of exactly those versions that were read. One that comes later stands beside it.</summary>
+    /// <summary>
+    /// Replaces exactly the versions that were read with a new value. A version written since then remains, as a new
+    /// conflict.
+    /// </summary>
     /// <remarks>
-    /// The row keeps the expiry of the version whose value it takes, or else lasts as long as the longest of them.
+    /// The row keeps the expiry of the version whose value it takes, or else the latest expiry of all versions.
     /// </remarks>
     /// <param name="table">The table's name.</param>
     /// <param name="read">The row with its versions.</param>
-    /// <param name="value">What the row becomes, as JSON; null to remove it.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="value">The new value as JSON; null deletes the row.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task ResolveAsync(string table, RowConflict read, ReadOnlyMemory<byte>? value, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(read);
@@ -97,7 +109,7 @@ public sealed class ConflictClient
         target += value is { } row ? await KeptExpiryAsync(table, read.Key, row, cancellation) : "";
         var call = _requests.Write(
             "conflict.resolve", value is null ? HttpMethod.Delete : HttpMethod.Put, target, value ?? default, write);
-        // Where the latest write wins there is nothing to name.
+        // A last-write-wins table has no context to send.
         call = read.Context.Length == 0 ? call : call with { Headers = [.. call.Headers, ("Raft-Resolve", read.Context)] };
         var answer = await _dispatcher.SendAsync(call, cancellation);
         if (answer.Status is HttpStatusCode.NotFound && value is not null)
@@ -106,13 +118,15 @@ public sealed class ConflictClient
         }
     }
 
-    /// <summary>Has all versions of a row that stand side by side become one.</summary>
-    /// <typeparam name="T">What the rows are.</typeparam>
+    /// <summary>Merges all concurrent versions of a row into one.</summary>
+    /// <typeparam name="T">The row type.</typeparam>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The row's key.</param>
-    /// <param name="type">How they are read and written, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
-    /// <param name="merge">Makes one of them, the newest first. Writes that removed the row are not among them.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="type">
+    /// The JSON metadata for the type, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.
+    /// </param>
+    /// <param name="merge">Merges the versions, given newest first, into one value. Deletions are not included.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether there was anything to resolve.</returns>
     /// <remarks>Columns that the type lacks come from the version that was taken, or else from the newest.</remarks>
     /// <example>
@@ -139,11 +153,13 @@ public sealed class ConflictClient
         return true;
     }
 
-    /// <summary>The query that gives a put its expiry. In a shared table the node does that itself.</summary>
+    /// <summary>
+    /// Returns the query string that preserves the row's expiry. For a shared table the node does that itself.
+    /// </summary>
     private async Task<string> KeptExpiryAsync(
         string table, string key, ReadOnlyMemory<byte> value, CancellationToken cancellation)
     {
-        // Read again, because time has passed while somebody chose.
+        // Read again, because time has passed while the caller chose a value.
         var standing = (await GetAsync(table, key, cancellation))?.Versions ?? [];
         if (standing.All(static version => version.TtlMs is null))
         {
@@ -157,7 +173,7 @@ public sealed class ConflictClient
             return "";
         }
 
-        // Nodes take no time below 100 ms.
+        // Nodes reject a TTL below 100 ms.
         return left.Contains(0)
             ? "?ttl=never"
             : string.Create(CultureInfo.InvariantCulture, $"?ttl={Math.Max(100, left.Max()!.Value)}ms");
@@ -172,7 +188,7 @@ public sealed class ConflictClient
         }
         catch (Exception unread) when (unread is JsonException or ArgumentOutOfRangeException)
         {
-            // The node says what is wrong with the value. DeepEquals takes no exponent beyond 32 bits.
+            // The node will report what is wrong with the value. DeepEquals throws for exponents beyond 32 bits.
             return false;
         }
     }

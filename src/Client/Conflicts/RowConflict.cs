@@ -3,19 +3,19 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>A row with its versions: writers who did not know of each other made them.</summary>
+/// <summary>A row with the versions that concurrent writers created.</summary>
 /// <param name="Key">The row's key.</param>
-/// <param name="Context">What a write sends back that replaces the versions which are not lost.</param>
-/// <param name="Versions">The versions, the newest first, and behind them those that lost.</param>
+/// <param name="Context">The token that a write sends to replace the versions that have not lost.</param>
+/// <param name="Versions">The versions, newest first, followed by those that lost.</param>
 public sealed record RowConflict(string Key, string Context, IReadOnlyList<RowVersion> Versions)
 {
-    /// <summary>Whether somebody must choose: several versions stand side by side.</summary>
+    /// <summary>Whether the row has several concurrent versions that need to be resolved.</summary>
     [JsonIgnore]
     public bool IsOpen => Versions.Any(static version => version.State == VersionState.Open);
 
-    /// <summary>Finds a version by its name, or by a beginning of it that no other version has.</summary>
-    /// <param name="id">The name.</param>
-    /// <returns>The version; null when none is called so, or several are.</returns>
+    /// <summary>Finds a version by its id, or by a unique prefix of its id.</summary>
+    /// <param name="id">The id or prefix.</param>
+    /// <returns>The version; null if none or several match.</returns>
     public RowVersion? Find(string id)
     {
         ArgumentNullException.ThrowIfNull(id);
@@ -25,11 +25,11 @@ public sealed record RowConflict(string Key, string Context, IReadOnlyList<RowVe
 }
 
 /// <summary>One version of a row.</summary>
-/// <param name="Id">Its name, unique in the row.</param>
-/// <param name="Site">The cluster that wrote it; null while that has no name.</param>
+/// <param name="Id">The version's id, unique within the row.</param>
+/// <param name="Site">The site that wrote the version; null if that cluster has no site name yet.</param>
 /// <param name="Time">When it was written, by that cluster's clock.</param>
 /// <param name="Value">The row as JSON; JSON's null when the write removed it.</param>
-/// <param name="State">What it is to the others.</param>
+/// <param name="State">The version's state relative to the others.</param>
 public sealed record RowVersion(string Id, string? Site, DateTimeOffset Time, JsonElement Value, VersionState State)
 {
     /// <summary>Whether the write removed the row.</summary>
@@ -37,25 +37,26 @@ public sealed record RowVersion(string Id, string? Site, DateTimeOffset Time, Js
     public bool Deleted { get; init; }
 
     /// <summary>
-    /// Without a leader: the milliseconds that were left, or 0 if it stays although the table has a default ttl.
+    /// For a table without a leader: the milliseconds until the version expires, or 0 if it never expires although the
+    /// table has a default TTL.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? TtlMs { get; init; }
 }
 
-/// <summary>What a version of a row is to the others.</summary>
+/// <summary>The state of a row's version relative to its other versions.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<VersionState>))]
 public enum VersionState
 {
-    /// <summary>It is the row: nothing stands beside it.</summary>
+    /// <summary>The row's only current version.</summary>
     [JsonStringEnumMemberName("current")]
     Current,
 
-    /// <summary>Others stand beside it, until a write replaces them.</summary>
+    /// <summary>One of several concurrent versions, which remain until a write replaces them.</summary>
     [JsonStringEnumMemberName("open")]
     Open,
 
-    /// <summary>A later write won, and it is kept to be read.</summary>
+    /// <summary>A later write won. This version is retained so that it can still be read.</summary>
     [JsonStringEnumMemberName("lost")]
     Lost,
 }

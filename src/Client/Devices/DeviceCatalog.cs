@@ -9,13 +9,17 @@ namespace RaftCluster.Client;
 /// <param name="Token">The token whose quota it counts against; null for none.</param>
 /// <param name="Number">The number of its last upload.</param>
 /// <param name="Revision">The revision of that upload.</param>
-/// <param name="Refused">How many writes of that upload were refused.</param>
+/// <param name="Refused">How many writes of that upload were rejected.</param>
 public sealed record DeviceInfo(string Key, string? Token, long Number, long Revision, int Refused);
 
-/// <summary>The devices whose last upload the cluster remembers. It takes a token of an administrator.</summary>
+/// <summary>
+/// Lists and removes the devices whose last upload the cluster has on record. Requires an administrator's token.
+/// </summary>
 public sealed class DeviceCatalog
 {
-    /// <summary>Keys of devices are hexadecimal. The rows behind them count what tokens use.</summary>
+    /// <summary>
+    /// Device keys are hexadecimal, so they sort before "g". The rows after them track the tokens' quota usage.
+    /// </summary>
     private const string Rows = "/v1/tables/$devices/rows?end=g&limit=100";
 
     private readonly Dispatcher _dispatcher;
@@ -27,8 +31,10 @@ public sealed class DeviceCatalog
         _requests = requests;
     }
 
-    /// <summary>All devices, by key. One that comes or goes meanwhile may be missing.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>
+    /// Lists all devices in key order. A device that is added or removed during the listing may be missing.
+    /// </summary>
+    /// <param name="cancellation">Cancels the call.</param>
     public async IAsyncEnumerable<DeviceInfo> ListAsync(
         [EnumeratorCancellation] CancellationToken cancellation = default)
     {
@@ -51,12 +57,12 @@ public sealed class DeviceCatalog
     }
 
     /// <summary>
-    /// Forgets a device, which frees its part of a token's quota. If it is still in use, it takes a new id, and its
-    /// pending writes become refused with <c>out-of-step</c>.
+    /// Forgets a device, which frees its part of a token's quota. If it is still in use, it gets a new id, and its
+    /// pending writes are rejected with <c>out-of-step</c>.
     /// </summary>
     /// <param name="key">Its <see cref="DeviceInfo.Key"/>.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether there was one.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether the device existed.</returns>
     public async Task<bool> ForgetAsync(string key, CancellationToken cancellation = default)
     {
         var target = $"/v1/devices/{KeyPath.Encode(key)}";

@@ -2,13 +2,19 @@ using System.Globalization;
 
 namespace RaftCluster.Client;
 
-/// <summary>Waits until rows may have changed: one long poll of the change feed, which wakes up and is not read.</summary>
+/// <summary>
+/// Waits until rows may have changed, with one long poll of the change feed. The response only wakes the caller, and
+/// its content is ignored.
+/// </summary>
 internal sealed class ChangeWaiter(Dispatcher dispatcher, Requests requests)
 {
     private static readonly TimeSpan _longest = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
 
-    /// <summary>Ends when a row with this prefix changed at this revision or later; or for another reason, now and then.</summary>
+    /// <summary>
+    /// Completes when a row with the prefix has changed at revision <paramref name="from"/> or later. It may also
+    /// complete spuriously.
+    /// </summary>
     internal async Task WaitAsync(string table, string prefix, long from, CancellationToken cancellation)
     {
         var target = string.Create(
@@ -28,7 +34,7 @@ internal sealed class ChangeWaiter(Dispatcher dispatcher, Requests requests)
         }
         catch (RaftClusterException)
         {
-            // Without the feed it is a look every second.
+            // If the feed is unavailable, fall back to polling once a second.
             await Task.Delay(_pause, dispatcher.Time, cancellation);
         }
     }

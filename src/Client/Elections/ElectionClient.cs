@@ -4,8 +4,9 @@ using System.Text;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Elections: of those who campaign one leads, which is to hold the lock of the election's name. The leader's value is the row
-/// <c>elections/NAME</c> of <c>kv</c>, which goes away with its lead; so everybody can see who leads, and follow it.
+/// Leader election for applications. The candidate that holds the lock with the election's name is the leader. Its
+/// value is stored in the <c>kv</c> row <c>elections/NAME</c>, which is deleted when its leadership ends, so any client
+/// can read or observe who leads.
 /// </summary>
 public class ElectionClient
 {
@@ -15,17 +16,19 @@ public class ElectionClient
     private readonly RowCalls _kv;
     private readonly ChangeWaiter _changes;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected ElectionClient() => (_locks, _kv, _changes) = (null!, null!, null!);
 
     internal ElectionClient(LockClient locks, RowCalls kv, ChangeWaiter changes) => (_locks, _kv, _changes) = (locks, kv, changes);
 
-    /// <summary>Campaigns until elected. The lead lasts until the leadership is disposed of, or lost.</summary>
-    /// <param name="name">The election's name, which is its lock's.</param>
+    /// <summary>Waits until this caller is elected. The leadership lasts until it is disposed of or lost.</summary>
+    /// <param name="name">The election's name, which is also the name of its lock.</param>
     /// <param name="value">The leader's value for others to read, for instance its address.</param>
-    /// <param name="options">For how long, and as whom.</param>
-    /// <param name="cancellation">Gives up the campaign. The lead ends with the leadership alone.</param>
-    /// <exception cref="LockHeldException"><see cref="LockOptions.Wait"/> is over, and another leads.</exception>
+    /// <param name="options">The time to live, the wait time and the owner.</param>
+    /// <param name="cancellation">Cancels the campaign. It does not end a leadership that was already won.</param>
+    /// <exception cref="LockHeldException">
+    /// <see cref="LockOptions.Wait"/> has elapsed and another candidate leads.
+    /// </exception>
     /// <example>
     /// <code>
     /// while (!stopping.IsCancellationRequested)
@@ -50,7 +53,7 @@ public class ElectionClient
             }
             catch (RaftClusterException) when (held.Lost.IsCancellationRequested)
             {
-                // Lost before it was told of: campaigns again.
+                // The lock was lost before the value was published, so campaign again.
                 await lead.DisposeAsync();
             }
             catch
@@ -61,20 +64,20 @@ public class ElectionClient
         }
     }
 
-    /// <summary>Who leads; null when nobody does.</summary>
+    /// <summary>Returns the current leader, or null if there is none.</summary>
     /// <param name="name">The election's name.</param>
-    /// <param name="options">How fresh.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The consistency of the read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<ElectedLeader?> GetLeaderAsync(
         string name, ReadOptions? options = null, CancellationToken cancellation = default) =>
         Leader((await _kv.GetAsync(Leadership.KeyOf(name), options, cancellation)).Row);
 
     /// <summary>
-    /// Who leads now, and then each time it changes. Quick changes may be seen as one; the last is always seen. Outages of the
-    /// cluster are waited out.
+    /// Yields the current leader, and then each change. Rapid changes may be coalesced, but the latest is always
+    /// yielded. The enumeration continues through cluster outages.
     /// </summary>
     /// <param name="name">The election's name.</param>
-    /// <param name="cancellation">Ends it.</param>
+    /// <param name="cancellation">Stops the enumeration.</param>
     public virtual async IAsyncEnumerable<ElectedLeader?> ObserveAsync(
         string name, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
@@ -114,7 +117,7 @@ public class ElectionClient
         row is null ? null : new ElectedLeader(Encoding.UTF8.GetString(row.Value.Span), row.Revision);
 }
 
-/// <summary>Who leads.</summary>
-/// <param name="Value">What it says of itself.</param>
-/// <param name="Revision">The revision in which it said so.</param>
+/// <summary>The leader of an election.</summary>
+/// <param name="Value">The value that the leader published.</param>
+/// <param name="Revision">The revision at which the value was published.</param>
 public sealed record ElectedLeader(string Value, long Revision);

@@ -2,13 +2,13 @@ using System.Text;
 
 namespace RaftCluster.Client;
 
-/// <summary>The lead in an election, until it is resigned or lost.</summary>
+/// <summary>Represents leadership of an election, until it is resigned or lost.</summary>
 public class Leadership : IAsyncDisposable
 {
     private readonly LockHandle _held;
     private readonly RowCalls _kv;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected Leadership() => (_held, _kv) = (null!, null!);
 
     internal Leadership(LockHandle held, RowCalls kv) => (_held, _kv) = (held, kv);
@@ -16,16 +16,18 @@ public class Leadership : IAsyncDisposable
     /// <summary>The election's name.</summary>
     public virtual string Name => _held.Name;
 
-    /// <summary>Goes with every write that only the leader may do: <see cref="WriteOptions.Fences"/>.</summary>
+    /// <summary>
+    /// The fence to pass in <see cref="WriteOptions.Fences"/> with every write that only the leader may make.
+    /// </summary>
     public virtual Fence Fence => _held.Fence;
 
-    /// <summary>Cancelled when the lead was lost, or may have been; see <see cref="LockHandle.Lost"/>.</summary>
+    /// <summary>Cancelled when leadership was lost, or may have been; see <see cref="LockHandle.Lost"/>.</summary>
     public virtual CancellationToken Lost => _held.Lost;
 
-    /// <summary>Says another value of the leader.</summary>
-    /// <param name="value">What the leader says of itself.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="FencedException">The lead was lost.</exception>
+    /// <summary>Publishes a new value for the leader.</summary>
+    /// <param name="value">The value for other clients to read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="FencedException">Leadership was lost.</exception>
     public virtual async Task ProclaimAsync(string value, CancellationToken cancellation = default)
     {
         var options = new WriteOptions
@@ -37,12 +39,15 @@ public class Leadership : IAsyncDisposable
         _ = await _kv.PutAsync(KeyOf(Name), Encoding.UTF8.GetBytes(value), options, cancellation);
     }
 
-    /// <summary>Resigns: the next who campaigns leads.</summary>
-    /// <param name="cancellation">Gives up; the lead then ends with its time to live.</param>
-    /// <returns>Whether it led until now.</returns>
+    /// <summary>Resigns, so that the next candidate becomes leader.</summary>
+    /// <param name="cancellation">Cancels the call. Leadership then ends when its time to live expires.</param>
+    /// <returns>Whether the caller was still the leader.</returns>
     public virtual Task<bool> ResignAsync(CancellationToken cancellation = default) => _held.ReleaseAsync(cancellation);
 
-    /// <summary>As <see cref="ResignAsync"/>. When the cluster can't be reached, the lead ends with its time to live.</summary>
+    /// <summary>
+    /// Resigns, as <see cref="ResignAsync"/> does. If the cluster is unreachable, leadership ends when its time to live
+    /// expires.
+    /// </summary>
     public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);

@@ -4,39 +4,45 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>What was done to a row.</summary>
+/// <summary>The kind of change to a row.</summary>
 public enum ChangeKind
 {
-    /// <summary>It is new.</summary>
+    /// <summary>The row was created.</summary>
     Insert,
 
-    /// <summary>It was written again.</summary>
+    /// <summary>The row was overwritten.</summary>
     Update,
 
-    /// <summary>It was removed.</summary>
+    /// <summary>The row was deleted.</summary>
     Delete,
 
-    /// <summary>Nothing: it is there, as the feed begins.</summary>
+    /// <summary>Not a change: the row is part of the snapshot that the feed starts with.</summary>
     Snapshot,
 }
 
-/// <summary>What one transaction did, whole, but for what the query leaves out; or some of the rows that a feed begins with.</summary>
-/// <param name="Revision">The transaction's revision; of rows, the one that all of them are of.</param>
+/// <summary>
+/// An event of the change feed: all changes of one transaction that match the query, or a part of the feed's initial
+/// snapshot.
+/// </summary>
+/// <param name="Revision">The transaction's revision, or the snapshot's.</param>
 /// <param name="Term">The term of its log entry.</param>
 /// <param name="Index">The index of its log entry.</param>
-/// <param name="At">When a leader took it up.</param>
-/// <param name="Changes">What it did to each row.</param>
+/// <param name="At">When the leader accepted the transaction.</param>
+/// <param name="Changes">The change to each row.</param>
 public sealed record ChangeEvent(long Revision, long Term, long Index, DateTimeOffset At, ImmutableArray<Change> Changes)
 {
-    /// <summary>Whether it holds rows as the feed begins, which no transaction wrote together.</summary>
+    /// <summary>Whether the event contains rows of the initial snapshot rather than a transaction.</summary>
     public bool IsSnapshot => Changes is [{ Kind: ChangeKind.Snapshot }, ..];
 
-    /// <summary>Whether it only says how far the feed is: everything up to its revision was handed out. See <see cref="FeedQuery.WithProgress"/>.</summary>
+    /// <summary>
+    /// Whether the event only reports progress: everything up to its revision has been delivered. See
+    /// <see cref="FeedQuery.WithProgress"/>.
+    /// </summary>
     public bool IsProgress => Changes.IsEmpty;
 
     /// <summary>
-    /// Whether the rows begin here. They begin anew, at a later revision, when the feed was cut off before it had sent all of
-    /// them: what was read of them before is then to be forgotten.
+    /// Whether the snapshot starts with this event. If the feed is interrupted during the snapshot, the snapshot
+    /// restarts at a later revision, and the caller must discard the rows received so far.
     /// </summary>
     public bool BeginsSnapshot { get; init; }
 
@@ -44,15 +50,15 @@ public sealed record ChangeEvent(long Revision, long Term, long Index, DateTimeO
     public ReadOnlyMemory<byte> Json { get; init; }
 }
 
-/// <summary>What was done to one row.</summary>
-/// <param name="Kind">What.</param>
+/// <summary>A change to one row.</summary>
+/// <param name="Kind">The kind of change.</param>
 /// <param name="Table">The row's table.</param>
 /// <param name="Key">The row's key.</param>
-/// <param name="Before">What it was before; null for a new row.</param>
-/// <param name="After">What it is from then on; null for a removed row.</param>
+/// <param name="Before">The value before the change; null for a new row.</param>
+/// <param name="After">The value after the change; null for a deleted row.</param>
 public sealed record Change(ChangeKind Kind, string Table, string Key, RowValue? Before, RowValue? After)
 {
-    /// <summary>The lease that the row is on, or was on when it was removed; null for none.</summary>
+    /// <summary>The lease that the row is attached to, or was when it was deleted; null for none.</summary>
     public long? Lease { get; init; }
 
     /// <summary>The site that wrote the change; null unless the table is shared, and in a snapshot.</summary>
@@ -63,7 +69,7 @@ public sealed record Change(ChangeKind Kind, string Table, string Key, RowValue?
 }
 
 /// <summary>One version of a row.</summary>
-/// <param name="Value">Its bytes; of a table's row its JSON object.</param>
+/// <param name="Value">The value's bytes. For a row of a table, its JSON object.</param>
 /// <param name="ContentType">The media type it was stored with, if any.</param>
 public sealed record RowValue(ReadOnlyMemory<byte> Value, string? ContentType)
 {
@@ -71,8 +77,10 @@ public sealed record RowValue(ReadOnlyMemory<byte> Value, string? ContentType)
     public string Text => System.Text.Encoding.UTF8.GetString(Value.Span);
 
     /// <summary>The value, read as JSON without reflection.</summary>
-    /// <param name="type">How it is read, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
-    /// <exception cref="JsonException">It is no such JSON.</exception>
+    /// <param name="type">
+    /// The JSON metadata for the type, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.
+    /// </param>
+    /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
     public T As<T>(JsonTypeInfo<T> type) =>
         JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException("The value is JSON null.");
 }

@@ -1,14 +1,16 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// What happens in the cluster, transaction by transaction, in order, each once. It goes from node to node as they come and
-/// go, and neither repeats nor leaves out a transaction; only rows that a feed begins with are sent anew, and say so, when it
-/// is cut off among them. It ends with the caller's token, or with an exception. For one reader at a time.
+/// A stream of the cluster's committed transactions, in order and exactly once. It reconnects to other nodes as needed,
+/// without repeating or skipping a transaction. Only an interrupted initial snapshot is sent again, marked by
+/// <see cref="ChangeEvent.BeginsSnapshot"/>. The feed ends on cancellation or with an exception, and supports one
+/// reader at a time.
 /// </summary>
 /// <remarks>
-/// Reading it throws <see cref="RaftClusterException"/> with the code <c>compacted</c> when what comes next was dropped from
-/// the history, with <c>malformed</c> when a restored backup or a recovery began another history (forget the token and the
-/// cursor, and begin with all rows), and <see cref="ClusterUnavailableException"/> when <see cref="FeedQuery.Patience"/> is over.
+/// Enumerating throws <see cref="RaftClusterException"/> with the code <c>compacted</c> if the next revision is no
+/// longer in the history, or <c>malformed</c> if a restore or recovery started another history (discard the token and
+/// the cursor, and restart from a snapshot). It throws <see cref="ClusterUnavailableException"/> when
+/// <see cref="FeedQuery.Patience"/> expires.
 /// </remarks>
 public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 {
@@ -16,7 +18,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     private readonly FeedQuery _query;
     private string? _history;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected ChangeFeed() => (_dispatcher, _query) = (null!, null!);
 
     internal ChangeFeed(Dispatcher dispatcher, FeedQuery query)
@@ -27,20 +29,21 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     }
 
     /// <summary>
-    /// The cursor: every transaction below it was handed out, or is of no interest to the query. Kept once what was handed out
-    /// is done with, it is where a later feed's <see cref="FeedQuery.From"/> goes on. Null while there is none: before the
-    /// first word of a node, and among the rows that a feed begins with.
+    /// The revision to resume at: every earlier transaction has been delivered or does not match the query. Save it
+    /// after processing an event, and pass it as <see cref="FeedQuery.From"/> to resume. Null before a node's first
+    /// message and during the initial snapshot.
     /// </summary>
     public long? Next { get; protected set; }
 
     /// <summary>
-    /// <see cref="Next"/> with the history that it belongs to. Keep this for <see cref="FeedQuery.Cursor"/>: a
-    /// restored cluster then refuses it, where a bare revision would skip changes. Null while there is none.
+    /// <see cref="Next"/> together with the history that it belongs to. Save this for <see cref="FeedQuery.Cursor"/>: a
+    /// restored cluster rejects the cursor, whereas a bare revision would silently skip changes. Null while there is
+    /// none.
     /// </summary>
     public FeedCursor? Cursor => Next is { } next && _history is { } history ? new FeedCursor(next, history) : null;
 
-    /// <summary>Follows it, from <see cref="Next"/> on.</summary>
-    /// <param name="cancellationToken">Ends it.</param>
+    /// <summary>Enumerates the events from <see cref="Next"/> on.</summary>
+    /// <param name="cancellationToken">Stops the enumeration.</param>
     public virtual async IAsyncEnumerator<ChangeEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         var outage = new FeedOutage(_dispatcher, _query.Patience);
@@ -55,7 +58,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             {
                 using (feed)
                 {
-                    // From now on no other history is followed: what has the same revision there is not the same.
+                    // Pin the feed to this history, because in another one the same revisions hold different changes.
                     (_history, hasBegun) = (feed.Session ?? _history, true);
                     var isFirst = true;
                     while (true)
@@ -87,7 +90,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 
             if (_dispatcher.BeginsSession(_history, failed) && Next is null && !hasBegun)
             {
-                // Nothing of the former history was asked for or handed out.
+                // Nothing from the old history was requested or delivered, so it is safe to switch.
                 (_history, hasBegun) = (_dispatcher.SessionToken, true);
             }
             else if (failed is not null)
@@ -97,7 +100,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         }
     }
 
-    /// <summary>Whether an event is to be handed out.</summary>
+    /// <summary>Whether to deliver an event. Advances the cursor past a delivered transaction.</summary>
     private bool Take(ChangeEvent change)
     {
         if (change.IsSnapshot)
@@ -114,8 +117,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         return true;
     }
 
-    /// <summary>Takes in what is no event.</summary>
-    /// <returns>Whether the node's feed is over, and the next node is to be asked at once.</returns>
+    /// <summary>Handles a line that is not an event.</summary>
+    /// <returns>Whether this node's feed has ended, so that the next connection should be opened at once.</returns>
     private bool Ends(FeedLine line, Uri endpoint)
     {
         switch (line)
@@ -140,7 +143,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 
     private void Advance(long next)
     {
-        // A node that waits for the cursor says how far it is itself: that is no step back.
+        // A node that is behind the cursor reports its own revision. Never move backwards.
         if (next > 0 && (Next is null || next > Next))
         {
             Next = next;

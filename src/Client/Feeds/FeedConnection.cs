@@ -4,10 +4,12 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>One node's feed, line by line.</summary>
+/// <summary>A connection to one node's change feed, read line by line.</summary>
 internal sealed class FeedConnection : IDisposable
 {
-    /// <summary>A node says something every 10 s, so a connection that is idle for much longer is dead.</summary>
+    /// <summary>
+    /// A node sends a line at least every 10 s, so a connection that is idle for much longer is dead.
+    /// </summary>
     private static readonly AttemptLimits _limits =
         new(TimeSpan.FromSeconds(30), Patiences.Endless, LeavesSilentNode: true);
 
@@ -28,16 +30,16 @@ internal sealed class FeedConnection : IDisposable
         _endpoint = endpoint;
     }
 
-    /// <summary>The token of the history that it is of; null when the node did not say.</summary>
+    /// <summary>The session token that identifies the feed's history; null if the node sent none.</summary>
     internal string? Session => _response.Headers.TryGetValues("Raft-Session", out var values) ? values.First() : null;
 
-    /// <summary>Asks a node for the feed.</summary>
+    /// <summary>Opens the feed at a node.</summary>
     /// <param name="dispatcher">Carries the request.</param>
     /// <param name="endpoint">The node.</param>
-    /// <param name="target">What is asked for.</param>
-    /// <param name="session">A token of the history that is being followed: a node of another one refuses it.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>The feed; or what came of the attempt.</returns>
+    /// <param name="target">The path and query.</param>
+    /// <param name="session">A token of the history being followed. A node with another history rejects it.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The feed, or the failed attempt.</returns>
     internal static async Task<(FeedConnection? Feed, Attempt? Failed)> OpenAsync(
         Dispatcher dispatcher, Uri endpoint, string target, string? session, CancellationToken cancellation)
     {
@@ -74,8 +76,8 @@ internal sealed class FeedConnection : IDisposable
         }
     }
 
-    /// <summary>The next line; or what ended the feed.</summary>
-    /// <exception cref="OperationCanceledException">The caller gave up.</exception>
+    /// <summary>Returns the next line, or the failure that ended the feed.</summary>
+    /// <exception cref="OperationCanceledException">The caller cancelled.</exception>
     internal async ValueTask<(FeedLine? Line, Attempt? Failed)> NextAsync(CancellationToken cancellation)
     {
         try
@@ -88,7 +90,7 @@ internal sealed class FeedConnection : IDisposable
                 }
 
                 MakeRoom();
-                // Only a read has a timer: while the caller works on an event, nobody waits for the node.
+                // Time only the read, not the caller's processing of an event.
                 using var timer = new AttemptTimer(_monitor, _endpoint, _limits, cancellation);
                 var count = await _body.ReadAsync(_buffer.AsMemory(_length), timer.Token);
                 if (count == 0)

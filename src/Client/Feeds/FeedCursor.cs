@@ -4,26 +4,26 @@ using System.Globalization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// A place in the change feed of one history. A restored backup begins another history, in which the same revisions
-/// hold other changes. Store its text, and read that with <see cref="Parse"/>.
+/// A position in the change feed, tied to one history. Restoring a backup starts another history, in which the same
+/// revisions hold different changes. Store the cursor as text, and read it back with <see cref="Parse"/>.
 /// </summary>
 public sealed record FeedCursor
 {
     internal FeedCursor(long next, string history) => (Next, History) = (next, history);
 
-    /// <summary>The first revision that was not handed out yet.</summary>
+    /// <summary>The first revision that has not been delivered yet.</summary>
     public long Next { get; }
 
     /// <summary>A session token of the history.</summary>
     internal string History { get; }
 
-    /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <exception cref="FormatException">It is no cursor.</exception>
+    /// <summary>Parses the output of <see cref="ToString"/>.</summary>
+    /// <exception cref="FormatException">The text is not a cursor.</exception>
     public static FeedCursor Parse(string text) => TryParse(text, out var cursor)
         ? cursor
         : throw new FormatException("A feed's cursor is a revision, an @ and the mark of its history.");
 
-    /// <summary>Reads what <see cref="ToString"/> wrote. Spaces and line ends around it do not count.</summary>
+    /// <summary>Tries to parse the output of <see cref="ToString"/>, ignoring surrounding white space.</summary>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out FeedCursor? cursor)
     {
         cursor = text?.Trim().TrimStart('\uFEFF').Split('@') is [var revision, { Length: > 0 } history]

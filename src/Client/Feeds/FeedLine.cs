@@ -4,27 +4,27 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>A line of a feed.</summary>
+/// <summary>A parsed line of the change feed's NDJSON stream.</summary>
 internal abstract record FeedLine
 {
     private FeedLine()
     {
     }
 
-    /// <summary>A transaction, or rows.</summary>
+    /// <summary>A transaction, or rows of the snapshot.</summary>
     internal sealed record Event(ChangeEvent Change) : FeedLine;
 
     /// <summary>Everything up to this revision was sent.</summary>
     internal sealed record Progress(long Revision) : FeedLine;
 
-    /// <summary>The node ends the feed: another one goes on at <paramref name="Next"/>, or all over again for 0.</summary>
+    /// <summary>The node closed the feed. Resume at <paramref name="Next"/>, or from the start if that is 0.</summary>
     internal sealed record Closed(string Reason, long Next) : FeedLine;
 
-    /// <summary>The feed can't go on.</summary>
+    /// <summary>The feed can't continue.</summary>
     internal sealed record Error(Problem Problem) : FeedLine;
 
     /// <summary>Reads a line.</summary>
-    /// <exception cref="JsonException">It is not one of a feed, or not whole.</exception>
+    /// <exception cref="JsonException">The line is malformed or incomplete.</exception>
     internal static FeedLine Parse(ReadOnlyMemory<byte> line)
     {
         using var document = JsonDocument.Parse(line);
@@ -44,7 +44,7 @@ internal abstract record FeedLine
         "progress" => new Progress(root.GetProperty("revision").GetInt64()),
         "closed" => new Closed(root.GetProperty("reason").GetString() ?? "", root.GetProperty("next").GetInt64()),
         "error" => new Error(JsonSerializer.Deserialize(line.Span, ClientJson.Default.Problem)!),
-        // What a later version of the node says besides: nothing is missed by not knowing it.
+        // A newer node may send other kinds of lines, which are safe to ignore.
         _ => new Progress(0),
     };
 

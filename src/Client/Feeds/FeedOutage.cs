@@ -2,7 +2,9 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
-/// <summary>The time in which no node serves a feed: pauses between attempts, and gives up when it lasts too long.</summary>
+/// <summary>
+/// Tracks a period in which no node serves a feed. It backs off between attempts, and throws when the timeout expires.
+/// </summary>
 internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? patience)
 {
     private readonly RaftClusterOptions _options = dispatcher.Options;
@@ -11,7 +13,7 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? patience)
     private int _attempts;
     private int _pauses;
 
-    /// <summary>A node serves it.</summary>
+    /// <summary>Resets the outage, because a node is serving the feed.</summary>
     internal void IsOver()
     {
         _begun = _options.Time.GetTimestamp();
@@ -21,8 +23,10 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? patience)
         }
     }
 
-    /// <summary>A node does not serve it: another is to be asked, after a pause when all have been.</summary>
-    /// <exception cref="RaftClusterException">None will, or the deadline has passed.</exception>
+    /// <summary>
+    /// Records a failed attempt and moves on to the next node. Backs off after every endpoint has been tried.
+    /// </summary>
+    /// <exception cref="RaftClusterException">The failure is permanent, or the timeout has expired.</exception>
     internal async Task GoesOnAsync(Uri endpoint, Attempt failed, CancellationToken cancellation)
     {
         if (failed is Attempt.Answered refused && RetryPolicy.Decide(CallKind.Read, refused) != Verdict.Retry)

@@ -3,33 +3,38 @@ using System.Globalization;
 
 namespace RaftCluster.Client;
 
-/// <summary>Which changes to follow, and from where on.</summary>
+/// <summary>Selects the changes that a feed delivers, and where it starts.</summary>
 public sealed record FeedQuery
 {
     /// <summary>
-    /// The first revision, which may be in the future; 0 for all rows as they are now and then what changes; null for what
-    /// changes from now on.
+    /// The first revision to deliver, which may be in the future. 0 starts with a snapshot of all rows, followed by
+    /// changes. Null delivers changes from now on.
     /// </summary>
     public long? From { get; init; }
 
-    /// <summary>Where an earlier feed has come to. If it is stated, <see cref="From"/> is not looked at.</summary>
+    /// <summary>The cursor of an earlier feed to resume from. If set, <see cref="From"/> is ignored.</summary>
     public FeedCursor? Cursor { get; init; }
 
     /// <summary>Only rows of this table; null for every table.</summary>
     public string? Table { get; init; }
 
-    /// <summary>Only rows whose key begins so.</summary>
+    /// <summary>Only rows whose key starts with this prefix.</summary>
     public string? Prefix { get; init; }
 
-    /// <summary>Only these kinds of changes; none for all. The rows of <see cref="From"/> 0 come in any case.</summary>
+    /// <summary>
+    /// Only these kinds of changes; empty for all. The snapshot of <see cref="From"/> 0 is always delivered.
+    /// </summary>
     public ImmutableArray<ChangeKind> Kinds { get; init; }
 
-    /// <summary>For how long no node may serve the feed before it fails; null, the default, for as long as that takes.</summary>
+    /// <summary>
+    /// How long the feed may be unavailable before it fails. Null, the default, retries indefinitely.
+    /// </summary>
     public TimeSpan? Patience { get; init; }
 
     /// <summary>
-    /// Whether events without changes are handed out too (<see cref="ChangeEvent.IsProgress"/>): one when all rows were sent that a feed
-    /// begins with, and then every few seconds. Who keeps the cursor with them has one that is not lost when nothing happens for long.
+    /// Whether to also deliver progress events (<see cref="ChangeEvent.IsProgress"/>): one after the initial snapshot,
+    /// and then every few seconds. Saving the cursor on these keeps it from becoming too old while no matching change
+    /// happens.
     /// </summary>
     public bool WithProgress { get; init; }
 

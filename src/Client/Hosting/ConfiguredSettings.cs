@@ -5,7 +5,7 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftCluster.Client;
 
-/// <summary>Takes a client's settings from the host's configuration, where no code names an endpoint.</summary>
+/// <summary>Reads a client's settings from the host's configuration, unless code has already set an endpoint.</summary>
 internal sealed class ConfiguredSettings(string client, IConfiguration? configuration)
     : IPostConfigureOptions<RaftClusterSettings>, IOptionsChangeTokenSource<RaftClusterSettings>
 {

@@ -2,19 +2,21 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace RaftCluster.Client;
 
-/// <summary>Whether the cluster serves this client.</summary>
+/// <summary>Reports healthy if a linearizable read succeeds, and degraded if only a local read does.</summary>
 internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealthCheck
 {
-    /// <summary>Who asks for the check waits a second, as Kubernetes does, and is to hear the answer.</summary>
+    /// <summary>
+    /// The default timeout. Kubernetes waits one second for a probe, and the result must arrive before that.
+    /// </summary>
     private static readonly TimeSpan _usual = TimeSpan.FromSeconds(1);
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(context);
         var patience = (context.Registration.Timeout is { Ticks: > 0 } stated ? stated : _usual) * 0.75;
-        // Both questions at once: together they take no longer than one.
+        // Run both reads concurrently, so that they share one timeout.
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        // A silent node would take all of the time, so every node is asked after a quarter of it.
+        // A silent node would use up the timeout, so try every node after a quarter of it.
         var later = Task.Delay(patience / 4, client.Options.Time, enough.Token);
         var copy = AskAsync(Consistency.Local, patience, later, enough.Token);
         var (served, failed) = await AskAsync(Consistency.Linearizable, patience, later, cancellationToken);
@@ -30,7 +32,10 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
             : new HealthCheckResult(context.Registration.FailureStatus, failed!.Message, failed);
     }
 
-    /// <summary>Asks as any read does, and from <paramref name="later"/> on at every endpoint.</summary>
+    /// <summary>
+    /// Reads in the normal way and, once <paramref name="later"/> completes, also at every endpoint. Returns the first
+    /// success.
+    /// </summary>
     private async Task<(Source? Served, Exception? Failed)> AskAsync(
         Consistency consistency, TimeSpan patience, Task later, CancellationToken cancellation)
     {

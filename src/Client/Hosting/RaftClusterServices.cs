@@ -7,15 +7,20 @@ using RaftCluster.Client;
 
 namespace Microsoft.Extensions.DependencyInjection;
 
-/// <summary>Clients of clusters as services, and whether they are served as health checks.</summary>
+/// <summary>Extension methods that register RaftCluster clients and their health checks.</summary>
 public static partial class RaftClusterServices
 {
-    /// <summary>Adds the <see cref="RaftClusterClient"/>, made once, its settings checked when the host starts.</summary>
+    /// <summary>
+    /// Registers <see cref="RaftClusterClient"/> as a singleton. Its settings are validated when the host starts.
+    /// </summary>
     /// <remarks>
     /// If no code names an endpoint, the settings come from the configuration: <see cref="RaftClusterSettings.Read"/>.
     /// </remarks>
     /// <param name="services">The services.</param>
-    /// <param name="configure">Sets the settings; null when the returned builder does, as by <c>BindConfiguration</c>.</param>
+    /// <param name="configure">
+    /// Configures the settings. Pass null to configure them through the returned builder, for example with
+    /// <c>BindConfiguration</c>.
+    /// </param>
     /// <returns>The settings' builder.</returns>
     /// <example>
     /// <code>
@@ -32,11 +37,14 @@ public static partial class RaftClusterServices
         return AddSettings(services, Options.Options.DefaultName, configure);
     }
 
-    /// <summary>Adds a client of another cluster: the keyed service of this name.</summary>
+    /// <summary>Registers a client for another cluster, as a keyed service with the given name.</summary>
     /// <remarks>If no code names an endpoint, the settings come from the connection string of this name.</remarks>
     /// <param name="services">The services.</param>
     /// <param name="name">The client's name: the service's key, and the name of its settings.</param>
-    /// <param name="configure">Sets the settings; null when the returned builder does, as by <c>BindConfiguration</c>.</param>
+    /// <param name="configure">
+    /// Configures the settings. Pass null to configure them through the returned builder, for example with
+    /// <c>BindConfiguration</c>.
+    /// </param>
     /// <returns>The settings' builder.</returns>
     public static OptionsBuilder<RaftClusterSettings> AddRaftCluster(
         this IServiceCollection services, string name, Action<RaftClusterSettings>? configure = null)
@@ -61,13 +69,13 @@ public static partial class RaftClusterServices
     }
 
     /// <summary>
-    /// Adds a check that the cluster serves a client: healthy when a linearizable read is answered, so that there is a leader
-    /// with a majority; degraded when only a node's own copy can be read.
+    /// Adds a health check for a client. It reports healthy if a linearizable read succeeds, which requires a leader
+    /// with a majority, and degraded if only a node's local replica can be read.
     /// </summary>
     /// <param name="builder">The checks.</param>
     /// <param name="name">The check's name; null for <c>raftcluster</c>, or <c>raftcluster-CLIENT</c>.</param>
-    /// <param name="client">The client's name; null for the one without.</param>
-    /// <param name="failureStatus">What it counts as when nothing can be read; null for unhealthy.</param>
+    /// <param name="client">The client's name; null for the default client.</param>
+    /// <param name="failureStatus">The status to report when nothing can be read; null for unhealthy.</param>
     /// <param name="tags">The check's tags.</param>
     /// <param name="timeout">How long it may take; null for a second, as Kubernetes waits for a probe.</param>
     public static IHealthChecksBuilder AddRaftCluster(
@@ -118,7 +126,8 @@ public static partial class RaftClusterServices
             }
             catch (OptionsValidationException)
             {
-                // Somebody is still at it: what was sound counts until the configuration is so again.
+                // The configuration is invalid, perhaps in the middle of an edit. Use the initial token until it is
+                // valid again.
                 return settings.Token;
             }
         }

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Options;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a configuration says of a client: as <see cref="RaftClusterOptions"/>, but settable and bindable.</summary>
+/// <summary>A mutable counterpart of <see cref="RaftClusterOptions"/> that can be bound from configuration.</summary>
 public sealed class RaftClusterSettings
 {
     private TimeSpan? _patience;
@@ -13,8 +13,8 @@ public sealed class RaftClusterSettings
     public IList<string> Endpoints { get; } = [];
 
     /// <summary>
-    /// What requests show where nodes ask for a token; null for none. It goes out in clear to endpoints that begin with http. When the
-    /// configuration changes while the service runs, the new one counts.
+    /// The bearer token to authenticate with; null for none. It is sent unencrypted to http endpoints. A configuration
+    /// change takes effect without a restart.
     /// </summary>
     public string? Token { get; set; }
 
@@ -25,8 +25,8 @@ public sealed class RaftClusterSettings
     public Func<CancellationToken, ValueTask<string?>>? TokenProvider { get; set; }
 
     /// <summary>
-    /// The file of the CAs by which nodes are known at endpoints that begin with https (PEM), read again for each new connection; null for
-    /// those that this machine trusts.
+    /// A PEM file with the CAs to trust for https endpoints, reread for each new connection; null uses the machine's
+    /// trust store.
     /// </summary>
     public string? AuthoritiesFile { get; set; }
 
@@ -43,7 +43,7 @@ public sealed class RaftClusterSettings
         set => _patience = value;
     }
 
-    /// <summary>How long a call may take with all its retries: <see cref="Patience"/> by .NET's name.</summary>
+    /// <summary>The timeout of a call, including retries. An alias of <see cref="Patience"/>.</summary>
     public TimeSpan Timeout
     {
         get => Patience;
@@ -60,8 +60,8 @@ public sealed class RaftClusterSettings
     public TimeSpan SilenceTimeout { get; set; } = TimeSpan.FromMilliseconds(1200);
 
     /// <summary>
-    /// The clock of renewals, retries and timeouts; null for the system's. The application's <see cref="TimeProvider"/>
-    /// does not count, because the nodes end leases by real time whatever a test's clock says.
+    /// The clock for renewals, retries and timeouts; null uses the system clock. The application's registered
+    /// <see cref="TimeProvider"/> is ignored, because nodes expire leases in real time whatever a test's clock says.
     /// </summary>
     public TimeProvider? Time { get; set; }
 
@@ -81,10 +81,10 @@ public sealed class RaftClusterSettings
     public bool Http2 { get; set; }
 
     /// <summary>
-    /// Takes what the section <c>RaftCluster</c> states. The connection string <c>raft</c>, or the one that the
-    /// section's <c>ConnectionName</c> names, goes before it.
+    /// Reads the settings from the section <c>RaftCluster</c>. The connection string <c>raft</c>, or the one named by
+    /// the section's <c>ConnectionName</c>, takes precedence.
     /// </summary>
-    /// <param name="configuration">The application's whole configuration.</param>
+    /// <param name="configuration">The application's root configuration.</param>
     /// <exception cref="OptionsValidationException">A setting is unknown, or its value can't be read.</exception>
     public void Read(IConfiguration configuration)
     {
@@ -92,7 +92,7 @@ public sealed class RaftClusterSettings
         SettingsReader.Read(this, configuration, Options.DefaultName);
     }
 
-    /// <summary>Checks these settings, and makes the options of a client of them.</summary>
+    /// <summary>Validates these settings and converts them to client options.</summary>
     /// <exception cref="OptionsValidationException">A setting is wrong; the message names it.</exception>
     public RaftClusterOptions ToOptions() => new SettingsValidation().Validate(null, this).Failures is { } faults
         ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), faults)
@@ -120,7 +120,7 @@ public sealed class RaftClusterSettings
     };
 }
 
-/// <summary>Says what is wrong with settings, all of it at once.</summary>
+/// <summary>Validates settings, and reports all errors at once.</summary>
 internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 {
     public ValidateOptionsResult Validate(string? name, RaftClusterSettings options)
@@ -142,7 +142,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 
         Usable(nameof(options.Token), options.Token, token => HeaderText.Of(token, "The token"));
         Readable(nameof(options.AuthoritiesFile), options.AuthoritiesFile, file => new AuthoritiesFile(file).Newest());
-        // A provider goes before the file, which is then never read.
+        // A token provider takes precedence, and the file is then never read.
         Readable(
             nameof(options.TokenFile),
             options.TokenFile,
@@ -201,15 +201,18 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
     }
 }
 
-/// <summary>Times in a configuration: .NET reads a bare number as days.</summary>
+/// <summary>Detects mistaken durations in a configuration: .NET reads a bare number as days.</summary>
 internal static class SettingsTimes
 {
-    /// <summary>No timer runs for longer.</summary>
+    /// <summary>The maximum duration of a timer.</summary>
     internal static readonly TimeSpan Longest = Patiences.Endless;
 
     private static readonly TimeSpan _usual = TimeSpan.FromDays(1);
 
-    /// <summary>What is longer than anybody waits, and most likely meant as seconds. It counts as it stands, for it always has.</summary>
+    /// <summary>
+    /// Returns warnings for timeouts of a day or more, which were probably meant as seconds. The values still apply,
+    /// for compatibility.
+    /// </summary>
     internal static IEnumerable<string> Doubtful(RaftClusterSettings settings)
     {
         foreach (var (setting, time) in ((string, TimeSpan)[])[(nameof(settings.Patience), settings.Patience), (nameof(settings.ConnectTimeout), settings.ConnectTimeout)])
@@ -221,7 +224,7 @@ internal static class SettingsTimes
         }
     }
 
-    /// <summary>The time, and how the same number is written in seconds.</summary>
+    /// <summary>Formats a duration. For whole days, also shows how to write that number of seconds.</summary>
     internal static string Say(TimeSpan time) => time.Ticks % TimeSpan.TicksPerDay == 0
         ? $"{time.Days} {(time.Days == 1 ? "day" : "days")}; {time.Days} seconds are written {TimeSpan.FromSeconds(time.Days):c}"
         : $"{time:c}";

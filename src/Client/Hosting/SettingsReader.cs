@@ -35,7 +35,8 @@ internal static class SettingsReader
         };
 
     /// <summary>
-    /// Reads the settings of the client of this name; one with a name has only its connection string.
+    /// Reads the settings of the client with the given name. A named client has only a connection string, and no
+    /// section.
     /// </summary>
     internal static void Read(RaftClusterSettings settings, IConfiguration configuration, string name)
     {
@@ -54,7 +55,7 @@ internal static class SettingsReader
             {
                 if (!setting.Key.Equals(ConnectionName, StringComparison.OrdinalIgnoreCase))
                 {
-                    // A variable of the environment replaces the list in a file.
+                    // An environment variable replaces the list from a file.
                     var text = setting.Value is { Length: > 0 } value
                         ? value
                         : string.Join(',', setting.GetChildren().Select(item => item.Value));
@@ -68,7 +69,7 @@ internal static class SettingsReader
         {
             foreach (var (key, text) in Parts(configuration.GetConnectionString(connection) ?? ""))
             {
-                // What stands before an equals sign may be the rest of a token.
+                // Don't print an unknown name: the text before an equals sign may be part of a token.
                 Set(_setters.ContainsKey(key) ? $"{place}: {key}" : $"A name in {place}", key, text);
             }
         }
@@ -122,7 +123,9 @@ internal static class SettingsReader
         }
     }
 
-    /// <summary>Only the form with seconds: .NET reads 30 as days, and 00:30 as minutes.</summary>
+    /// <summary>
+    /// Accepts only the form that includes seconds, because .NET reads 30 as days and 00:30 as minutes.
+    /// </summary>
     private static TimeSpan Time(string text) =>
         text.Count(':') >= 2 && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time)
             ? time

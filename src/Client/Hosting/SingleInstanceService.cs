@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// A hosted service that runs on one instance of an application at a time: the one that holds the lock of its name.
-/// The others wait, and one of them goes on when that instance stops, dies or is cut off.
+/// A hosted service that runs on one instance of an application at a time: the one that holds the lock of its name. The
+/// others wait, and one of them takes over when that instance stops, dies or is cut off.
 /// </summary>
 public abstract partial class SingleInstanceService : BackgroundService
 {
@@ -16,7 +16,7 @@ public abstract partial class SingleInstanceService : BackgroundService
     private readonly string _name;
     private readonly ILogger _log;
 
-    /// <summary>A service that takes turns with all others of its name.</summary>
+    /// <summary>Creates a service that excludes all other instances with the same name.</summary>
     /// <param name="client">The cluster.</param>
     /// <param name="name">The name of its lock.</param>
     protected SingleInstanceService(RaftClusterClient client, string name)
@@ -31,10 +31,11 @@ public abstract partial class SingleInstanceService : BackgroundService
     protected TimeSpan TimeToLive { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Does the work. It is called again when the lock was lost, or the cluster was away. When it returns by itself,
-    /// this instance is done, and the next one has its turn. Other exceptions end it as they end any hosted service.
+    /// Does the work. It is called again after the lock was lost or the cluster was unavailable. If it returns
+    /// normally, this instance is done and the next one takes over. Other exceptions end the service as they end any
+    /// hosted service.
     /// </summary>
-    /// <param name="fence">Send it with each write, so that the cluster refuses a former holder's.</param>
+    /// <param name="fence">Send it with each write, so that the cluster rejects a former holder's.</param>
     /// <param name="cancellationToken">Cancelled when the lock is lost, or the host stops.</param>
     protected abstract Task RunAsync(Fence fence, CancellationToken cancellationToken);
 
@@ -61,7 +62,7 @@ public abstract partial class SingleInstanceService : BackgroundService
         }
     }
 
-    /// <returns>Whether the service is over; false when it lost the lock.</returns>
+    /// <returns>Whether the service has finished; false if it lost the lock.</returns>
     private async Task<bool> TakeTurnAsync(CancellationToken stoppingToken)
     {
         await using var held = await _client.Locks.AcquireAsync(
@@ -74,7 +75,7 @@ public abstract partial class SingleInstanceService : BackgroundService
         }
         catch (OperationCanceledException) when (either.IsCancellationRequested)
         {
-            // The work ended as it was told to.
+            // The work stopped because it was cancelled.
         }
 
         return !held.Lost.IsCancellationRequested;

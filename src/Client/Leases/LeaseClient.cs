@@ -5,7 +5,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>Leases: <c>/v1/leases</c>. A lease runs out unless it is kept alive, and takes the rows put under it with it.</summary>
+/// <summary>
+/// Grants, renews and revokes leases (<c>/v1/leases</c>). A lease expires unless it is kept alive, and the rows
+/// attached to it are then deleted.
+/// </summary>
 public class LeaseClient
 {
     private const string Path = "/v1/leases";
@@ -13,7 +16,7 @@ public class LeaseClient
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected LeaseClient() => (_dispatcher, _requests) = (null!, null!);
 
     internal LeaseClient(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
@@ -22,11 +25,13 @@ public class LeaseClient
 
     internal TimeProvider RenewalTime => _dispatcher.RenewalTime;
 
-    /// <summary>Grants a lease, and keeps it alive until the handle is disposed of, which ends it.</summary>
-    /// <param name="timeToLive">How long it lives after the last keep-alive: a second to a day.</param>
-    /// <param name="owner">Whose it is, for those who look; null for nobody's.</param>
-    /// <param name="options">How durable, under which key.</param>
-    /// <param name="cancellation">Gives up the grant; the keeping ends with the handle.</param>
+    /// <summary>Grants a lease and keeps it alive in the background. Disposing of the handle revokes it.</summary>
+    /// <param name="timeToLive">
+    /// The time from the last keep-alive until the lease expires, from one second to one day.
+    /// </param>
+    /// <param name="owner">An informational name for the lease's owner; null for none.</param>
+    /// <param name="options">The durability and the idempotency key.</param>
+    /// <param name="cancellation">Cancels the grant. It does not stop the renewals of a granted lease.</param>
     /// <example>
     /// <code>
     /// await using var lease = await client.Leases.HoldAsync(TimeSpan.FromSeconds(10));
@@ -38,7 +43,7 @@ public class LeaseClient
         TimeSpan timeToLive, string? owner = null, WriteOptions? options = null, CancellationToken cancellation = default)
     {
         var (grant, sentAt, session) = await GrantingAsync(timeToLive, owner, options, cancellation);
-        // A replayed answer is of an attempt before the one that brought it, and may have used up some of the term.
+        // A replayed response belongs to an earlier attempt, so part of the TTL may have elapsed. Renew at once.
         var countedFrom = grant.Replayed
             ? await KeepAsync(grant.Id, patience: null, session: null, cancellation) ?? sentAt
             : sentAt;
@@ -46,27 +51,29 @@ public class LeaseClient
     }
 
     /// <summary>Grants a lease, which the caller keeps alive.</summary>
-    /// <param name="timeToLive">How long it lives after the last keep-alive: a second to a day.</param>
-    /// <param name="owner">Whose it is, for those who look; null for nobody's.</param>
-    /// <param name="options">How durable, under which key.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="timeToLive">
+    /// The time from the last keep-alive until the lease expires, from one second to one day.
+    /// </param>
+    /// <param name="owner">An informational name for the lease's owner; null for none.</param>
+    /// <param name="options">The durability and the idempotency key.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<LeaseGrant> GrantAsync(
         TimeSpan timeToLive, string? owner = null, WriteOptions? options = null, CancellationToken cancellation = default) =>
         (await GrantingAsync(timeToLive, owner, options, cancellation)).Grant;
 
-    /// <summary>Gives a lease its whole time again.</summary>
+    /// <summary>Renews a lease for its full time to live.</summary>
     /// <param name="id">The lease.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether it is alive; false when it ran out or was revoked.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether the lease is alive; false if it has expired or was revoked.</returns>
     public virtual async Task<bool> KeepAliveAsync(long id, CancellationToken cancellation = default) =>
         await KeepAsync(id, patience: null, session: null, cancellation) is not null;
 
-    /// <summary>What is known of a lease; null when there is none.</summary>
+    /// <summary>Returns the status of a lease, or null if it does not exist.</summary>
     /// <param name="id">The lease.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<LeaseStatus?> GetAsync(long id, CancellationToken cancellation = default)
     {
-        // The leader alone knows how long it has left.
+        // Only the leader knows the remaining time.
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
         var answer = await _dispatcher.SendAsync(_requests.Read("lease.get", Target(id), options), cancellation);
         if (answer.Status is HttpStatusCode.NotFound)
@@ -82,7 +89,7 @@ public class LeaseClient
     /// <summary>
     /// All leases, in the order of their ids as text. A token that is limited to some rows may not list them.
     /// </summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async IAsyncEnumerable<ListedLease> ListAsync([EnumeratorCancellation]
     CancellationToken cancellation = default)
     {
@@ -101,16 +108,16 @@ public class LeaseClient
         }
     }
 
-    /// <summary>Ends a lease, with all its rows, in one transaction.</summary>
+    /// <summary>Revokes a lease and deletes its rows, in one transaction.</summary>
     /// <param name="id">The lease.</param>
-    /// <param name="options">How durable, under which key.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether there was one.</returns>
+    /// <param name="options">The durability and the idempotency key.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether the lease existed.</returns>
     public virtual Task<bool> RevokeAsync(
         long id, WriteOptions? options = null, CancellationToken cancellation = default) =>
         RevokeAsync(id, options ?? WriteOptions.Default, session: null, cancellation);
 
-    /// <summary>Ends a lease only in the history of a session token: a restore gives ids out again.</summary>
+    /// <summary>Revokes a lease only within the session token's history, because a restore reuses lease ids.</summary>
     internal async Task<bool> RevokeAsync(
         long id, WriteOptions options, string? session, CancellationToken cancellation)
     {
@@ -119,11 +126,16 @@ public class LeaseClient
         return answer.Status is not HttpStatusCode.NotFound;
     }
 
-    /// <summary>How a last word is sent: of what was lost already, only in case it was not.</summary>
+    /// <summary>
+    /// Returns the options for a final revoke or release. If the lease is already presumed lost, the timeout is short.
+    /// </summary>
     internal static WriteOptions Farewell(CancellationToken lost) =>
         new() { Patience = lost.IsCancellationRequested ? TimeSpan.FromSeconds(1) : null };
 
-    /// <summary>When the request went out that gave the lease its whole time again; null when there is no such lease.</summary>
+    /// <summary>
+    /// Renews a lease. Returns the timestamp at which the successful request was sent, or null if the lease does not
+    /// exist.
+    /// </summary>
     internal async Task<long?> KeepAsync(
         long id, TimeSpan? patience, string? session, CancellationToken cancellation)
     {
@@ -165,29 +177,29 @@ public class LeaseClient
 
 /// <summary>A lease that was granted.</summary>
 /// <param name="Id">Its id.</param>
-/// <param name="TimeToLive">How long it lives after the last keep-alive.</param>
+/// <param name="TimeToLive">The time from the last keep-alive until the lease expires.</param>
 public sealed record LeaseGrant(long Id, TimeSpan TimeToLive)
 {
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 }
 
-/// <summary>What is known of a lease.</summary>
+/// <summary>The status of a lease.</summary>
 /// <param name="Id">Its id.</param>
-/// <param name="TimeToLive">How long it lives after the last keep-alive.</param>
-/// <param name="Remaining">How long it has left, as the leader counts.</param>
-/// <param name="Owner">Whose it is.</param>
-/// <param name="Rows">The rows that go with it.</param>
+/// <param name="TimeToLive">The time from the last keep-alive until the lease expires.</param>
+/// <param name="Remaining">The time until the lease expires, as measured by the leader.</param>
+/// <param name="Owner">The owner.</param>
+/// <param name="Rows">The rows attached to the lease.</param>
 public sealed record LeaseStatus(long Id, TimeSpan TimeToLive, TimeSpan? Remaining, string? Owner, IReadOnlyList<LeaseRow> Rows);
 
 /// <summary>A lease in a list.</summary>
 /// <param name="Id">Its id.</param>
-/// <param name="TimeToLive">How long it lives after the last keep-alive.</param>
-/// <param name="Remaining">How long it has left, as the leader counts.</param>
-/// <param name="Owner">Whose it is.</param>
+/// <param name="TimeToLive">The time from the last keep-alive until the lease expires.</param>
+/// <param name="Remaining">The time until the lease expires, as measured by the leader.</param>
+/// <param name="Owner">The owner.</param>
 public sealed record ListedLease(long Id, TimeSpan TimeToLive, TimeSpan Remaining, string? Owner);
 
-/// <summary>A row that goes with a lease.</summary>
+/// <summary>A row that is attached to a lease.</summary>
 /// <param name="Table">Its table.</param>
 /// <param name="Key">Its key.</param>
 public sealed record LeaseRow(string Table, string Key);

@@ -6,7 +6,7 @@ public class LeaseHandle : IAsyncDisposable
     private readonly LeaseClient _leases;
     private readonly LeaseKeeper _keeper;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected LeaseHandle() => (_leases, _keeper) = (null!, null!);
 
     internal LeaseHandle(LeaseClient leases, long id, LeaseKeeper keeper) => (_leases, Id, _keeper) = (leases, id, keeper);
@@ -15,12 +15,14 @@ public class LeaseHandle : IAsyncDisposable
     public virtual long Id { get; }
 
     /// <summary>
-    /// Cancelled when the lease ended, or may have: it was not confirmed for its whole time, counted from before the last
-    /// confirmed request went out. Never cancelled by disposing.
+    /// Cancelled when the lease has ended or may have: a full time to live has passed since the last successful renewal
+    /// was sent. Disposing does not cancel it.
     /// </summary>
     public virtual CancellationToken Lost => _keeper.Lost;
 
-    /// <summary>Stops keeping it alive, and revokes it. When the cluster can't be reached it runs out by itself.</summary>
+    /// <summary>
+    /// Stops the renewals and revokes the lease. If the cluster is unreachable, the lease expires on its own.
+    /// </summary>
     public virtual async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
@@ -32,7 +34,7 @@ public class LeaseHandle : IAsyncDisposable
             }
             catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
             {
-                // It ends by itself soon.
+                // The lease will expire on its own.
             }
         }
     }

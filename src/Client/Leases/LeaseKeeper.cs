@@ -3,9 +3,9 @@ using System.Diagnostics;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Keeps a lease alive: at a third of its time a new keep-alive, so that two more tries fit before it ends. What the node
-/// counts begins after the request went out, so a time counted from then can only be too short, and "lost" is never said
-/// too late, whatever the network did.
+/// Renews a lease in the background after a third of its TTL, which leaves time for two more attempts. The TTL is
+/// counted from when the request was sent, and the node starts counting later. So <see cref="Lost"/> may fire early,
+/// but never late, whatever the network delay.
 /// </summary>
 internal sealed class LeaseKeeper : IDisposable
 {
@@ -38,12 +38,12 @@ internal sealed class LeaseKeeper : IDisposable
     internal CancellationToken Lost { get; }
 
     /// <summary>
-    /// The session token of the grant. It ties the id to one history, since a restore gives ids out again.
+    /// The session token of the grant. It ties the lease id to one history, because a restore reuses ids.
     /// </summary>
     internal string? Session { get; }
 
-    /// <summary>Ends the keeping, but not the lease.</summary>
-    /// <returns>Whether it was this call that ended it.</returns>
+    /// <summary>Stops the renewals without revoking the lease.</summary>
+    /// <returns>Whether this call stopped them.</returns>
     internal bool Stop()
     {
         if (Interlocked.Exchange(ref _stopped, 1) == 1)
@@ -51,7 +51,7 @@ internal sealed class LeaseKeeper : IDisposable
             return false;
         }
 
-        // Nobody waits for a keep-alive that is under way: the caller would go on on the renewal's thread.
+        // Don't wait for a renewal in flight: the caller would continue on the renewal's thread.
         _stop.Cancel();
         _end.Dispose();
         _stop.Dispose();
@@ -78,7 +78,7 @@ internal sealed class LeaseKeeper : IDisposable
 
                 try
                 {
-                    // Half of what is left, so that a node that keeps silent does not use it all up.
+                    // Allow half of the remaining time, so that a silent node does not use all of it.
                     if (await RenewAsync(left / 2, stop) is not { } sentAt)
                     {
                         Lose();
@@ -91,7 +91,7 @@ internal sealed class LeaseKeeper : IDisposable
                 }
                 catch (Exception) when (!stop.IsCancellationRequested)
                 {
-                    // Nobody served it: tried again until the time is over, which ends the lease here whatever the cause was.
+                    // Whatever the cause, retry until the TTL has elapsed.
                     pause = _timeToLive / 20;
                 }
             }
@@ -104,7 +104,7 @@ internal sealed class LeaseKeeper : IDisposable
 
     private async Task<long?> RenewAsync(TimeSpan patience, CancellationToken stop)
     {
-        // Whoever moves a test's clock lends its thread, but not its trace.
+        // In tests this runs on the thread that advances the clock. Don't inherit its trace.
         Activity.Current = null;
         return await _leases.KeepAsync(_id, patience, Session, stop);
     }
@@ -115,7 +115,7 @@ internal sealed class LeaseKeeper : IDisposable
 
     private void AtEnd()
     {
-        // A keep-alive may have come while the timer fired, and a timer may fire a little early.
+        // A renewal may have completed while the timer fired, and a timer may fire a little early.
         if (Elapsed < _timeToLive)
         {
             SetEnd();
@@ -130,7 +130,7 @@ internal sealed class LeaseKeeper : IDisposable
     {
         if (Volatile.Read(ref _stopped) == 0)
         {
-            // Not on this thread: what those who wait for it do is theirs.
+            // Run the callers' callbacks on another thread.
             _ = _lost.CancelAsync();
         }
     }

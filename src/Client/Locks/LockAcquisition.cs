@@ -2,11 +2,17 @@ using System.Net;
 
 namespace RaftCluster.Client;
 
-/// <summary>One owner's way to a lock: asked for, and asked for again by the same name, until it is granted or the wait is over.</summary>
+/// <summary>
+/// Acquires a lock for one owner. It repeats the request under the same owner name until the lock is granted or the
+/// wait times out.
+/// </summary>
 internal sealed class LockAcquisition(
     Dispatcher dispatcher, Requests requests, LeaseClient leases, string name, string owner, LockOptions options, TimeSpan wait)
 {
-    /// <summary>How long one request may wait: well within what a node allows, and long, for the place in the queue goes with it.</summary>
+    /// <summary>
+    /// The maximum wait of one request. It is well below the node's limit, but long, because the position in the queue
+    /// ends with it.
+    /// </summary>
     private static readonly TimeSpan _longestWait = TimeSpan.FromMinutes(30);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
@@ -15,13 +21,15 @@ internal sealed class LockAcquisition(
 
     internal abstract record End;
 
-    /// <summary>It is held, by a lease whose time counts from there at the earliest.</summary>
+    /// <summary>The lock was granted. Its lease started no earlier than <paramref name="CountedFrom"/>.</summary>
     internal sealed record Granted(long Fence, long Lease, long CountedFrom) : End
     {
-        /// <summary>Whether the one request that was sent made the grant, so that its lease is no older.</summary>
+        /// <summary>
+        /// Whether the only request sent created the grant, so that the lease is no older than that request.
+        /// </summary>
         internal bool IsNew { get; init; }
 
-        /// <summary>The session token of the answer, which names the cluster's history.</summary>
+        /// <summary>The session token of the response, which names the cluster's history.</summary>
         internal string? Session { get; init; }
     }
 
@@ -45,7 +53,8 @@ internal sealed class LockAcquisition(
                 return end;
             }
 
-            // A node may end a wait early, when it stops or loses its leadership. The same owner keeps its place meanwhile.
+            // A node may end a wait early, when it stops or loses its leadership. The same owner keeps its position in
+            // the queue meanwhile.
             await BlockingCalls.DelayAsync(_pause, dispatcher.Time, cancellation);
         }
     }
@@ -62,7 +71,7 @@ internal sealed class LockAcquisition(
         var call = requests.Write("lock.acquire", HttpMethod.Put, LockTarget.Acquire(name, owner, options, left), default, write) with
         {
             IsRepeatable = true,
-            // The wait is in the query; what an earlier attempt waited is taken off it.
+            // The wait is in the query, reduced by the time that earlier attempts waited.
             StatesWait = false,
             TargetWithin = remaining => LockTarget.Acquire(name, owner, options, remaining - _patience < left ? remaining - _patience : left),
         };
@@ -89,14 +98,18 @@ internal sealed class LockAcquisition(
     }
 
     /// <summary>
-    /// The grant, counted from a moment that is not long past; null when its lease has ended since. Nobody knows when a waiter
-    /// was granted the lock, and one who holds it already, by an attempt whose answer was lost or by a given name, has the
-    /// lease from then. A keep-alive makes it young.
+    /// Returns the grant with a recent, known lease start, or null if its lease has ended. The client can't tell when a
+    /// waiter was granted the lock, or how old the lease of an owner that already held it is, so in those cases it
+    /// renews the lease.
     /// </summary>
-    private async Task<Granted?> ConfirmAsync(Granted granted, CancellationToken cancellation) =>
-        granted.IsNew && dispatcher.Time.GetElapsedTime(granted.CountedFrom) < options.TimeToLive / 3
-            ? granted
-            : await leases.KeepAsync(granted.Lease, _patience, granted.Session, cancellation) is { } sentAt
-                ? granted with { CountedFrom = sentAt }
-                : null;
+    private async Task<Granted?> ConfirmAsync(Granted granted, CancellationToken cancellation)
+    {
+        if (granted.IsNew && dispatcher.Time.GetElapsedTime(granted.CountedFrom) < options.TimeToLive / 3)
+        {
+            return granted;
+        }
+
+        var renewedAt = await leases.KeepAsync(granted.Lease, _patience, granted.Session, cancellation);
+        return renewedAt is { } sentAt ? granted with { CountedFrom = sentAt } : null;
+    }
 }

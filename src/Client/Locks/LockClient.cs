@@ -3,7 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace RaftCluster.Client;
 
-/// <summary>Locks: <c>/v1/locks</c>. At most one holds a lock at a time; who was taken for dead is fenced off.</summary>
+/// <summary>
+/// Distributed locks (<c>/v1/locks</c>). A lock has at most one holder at a time, and fencing rejects the writes of a
+/// former holder that was presumed dead.
+/// </summary>
 public class LockClient
 {
     private static readonly TimeSpan _farewell = TimeSpan.FromSeconds(1);
@@ -11,7 +14,7 @@ public class LockClient
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected LockClient() => (_dispatcher, _requests, Leases) = (null!, null!, null!);
 
     internal LockClient(Dispatcher dispatcher, Requests requests, LeaseClient leases) =>
@@ -19,11 +22,15 @@ public class LockClient
 
     internal LeaseClient Leases { get; }
 
-    /// <summary>Acquires a lock, and holds it until the handle is disposed of. Whoever waits is served in the order of coming.</summary>
+    /// <summary>
+    /// Acquires a lock and holds it until the handle is disposed of. Waiters are served in order of arrival.
+    /// </summary>
     /// <param name="name">The lock's name: 1 to 1,024 bytes of UTF-8.</param>
-    /// <param name="options">For how long, and as whom.</param>
-    /// <param name="cancellation">Gives up the wait, and the place in the queue. The holding ends with the handle alone.</param>
-    /// <exception cref="LockHeldException"><see cref="LockOptions.Wait"/> is over, and another holds it.</exception>
+    /// <param name="options">The time to live, the wait time and the owner.</param>
+    /// <param name="cancellation">Cancels the wait and leaves the queue. It does not release an acquired lock.</param>
+    /// <exception cref="LockHeldException">
+    /// <see cref="LockOptions.Wait"/> has elapsed and another owner holds the lock.
+    /// </exception>
     /// <example>
     /// <code>
     /// await using var held = await client.Locks.AcquireAsync("jobs/nightly");
@@ -40,18 +47,21 @@ public class LockClient
             var other => throw new InvalidOperationException($"no such result: {other}"),
         };
 
-    /// <summary>As <see cref="AcquireAsync"/>, but says by its result that another holds it; waits only when told to.</summary>
+    /// <summary>
+    /// Like <see cref="AcquireAsync"/>, but returns a result instead of throwing if another owner holds the lock. Waits
+    /// only if <see cref="LockOptions.Wait"/> is set.
+    /// </summary>
     /// <param name="name">The lock's name: 1 to 1,024 bytes of UTF-8.</param>
-    /// <param name="options">For how long, and as whom.</param>
-    /// <param name="cancellation">Gives up the wait, and the place in the queue. The holding ends with the handle alone.</param>
+    /// <param name="options">The time to live, the wait time and the owner.</param>
+    /// <param name="cancellation">Cancels the wait and leaves the queue. It does not release an acquired lock.</param>
     public virtual Task<LockResult> TryAcquireAsync(
         string name, LockOptions? options = null, CancellationToken cancellation = default) =>
         AcquiringAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
 
-    /// <summary>What is known of a lock; null when there is nothing: no holder, no waiter, no guard.</summary>
+    /// <summary>Returns the status of a lock, or null if it has no holder, waiter or guard.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="options">How fresh.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The consistency of the read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<LockStatus?> GetAsync(
         string name, ReadOptions? options = null, CancellationToken cancellation = default)
     {
@@ -66,10 +76,10 @@ public class LockClient
         return new LockStatus(body.Name, body.Owner, body.Fence, body.Lease, body.Since, body.Guard ?? [], body.Waiters ?? []);
     }
 
-    /// <summary>All locks that are held, and those that guard rows while nobody holds them, by name.</summary>
-    /// <param name="prefix">How their names begin; empty for all.</param>
-    /// <param name="options">How fresh.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Lists the locks that are held or that guard rows, in order of name.</summary>
+    /// <param name="prefix">The name prefix; empty for all locks.</param>
+    /// <param name="options">The consistency of the read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async IAsyncEnumerable<ListedLock> ListAsync(
         string prefix = "", ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
@@ -88,16 +98,20 @@ public class LockClient
         }
     }
 
-    /// <summary>Ends somebody's hold on a lock, or wait for it. One's own ends by disposing of the handle.</summary>
+    /// <summary>
+    /// Releases another owner's lock, or removes it from the queue. To release your own lock, dispose of its handle.
+    /// </summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="release">Whose.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether it was so: false when that hold had ended before.</returns>
+    /// <param name="release">Selects the holder or waiter.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether anything was released; false if that hold had already ended.</returns>
     public virtual Task<bool> ReleaseAsync(
         string name, LockRelease release, CancellationToken cancellation = default) =>
         ReleaseAsync(name, release, session: null, cancellation);
 
-    /// <summary>Releases a lock only in the history of a session token: a restore gives fences out again.</summary>
+    /// <summary>
+    /// Releases a lock only within the session token's history, because a restore reuses fence numbers.
+    /// </summary>
     internal async Task<bool> ReleaseAsync(
         string name, LockRelease release, string? session, CancellationToken cancellation)
     {
@@ -132,10 +146,12 @@ public class LockClient
         }
         catch (Exception) when (options.Owner is null)
         {
-            // It may be granted for all that, now or later. Nobody else has this name, so nobody is robbed by its release.
+            // The lock may still be granted, now or later. The owner name is unique to this call, so releasing it
+            // affects nobody else.
             if (!await ForgetAsync(name, owner, _farewell))
             {
-                // Leaving a silent node takes longer than the caller should wait, and others wait behind this owner.
+                // Failing over from a silent node takes longer than the caller should wait, but others queue behind
+                // this owner. Continue in the background.
                 _ = ForgetAsync(name, owner, timeout: null);
             }
 

@@ -6,7 +6,7 @@ public class LockHandle : IAsyncDisposable
     private readonly LockClient _locks;
     private readonly LeaseKeeper _keeper;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected LockHandle() => (_locks, _keeper, Owner) = (null!, null!, null!);
 
     internal LockHandle(LockClient locks, Fence fence, string owner, TimeSpan timeToLive, LockAcquisition.Granted granted)
@@ -18,24 +18,26 @@ public class LockHandle : IAsyncDisposable
     /// <summary>The lock's name.</summary>
     public virtual string Name => Fence.Lock;
 
-    /// <summary>Goes with every write that only the holder may do: <see cref="WriteOptions.Fences"/>.</summary>
+    /// <summary>
+    /// The fence to pass in <see cref="WriteOptions.Fences"/> with every write that only the holder may make.
+    /// </summary>
     public virtual Fence Fence { get; }
 
-    /// <summary>As whom it is held.</summary>
+    /// <summary>The owner name under which the lock is held.</summary>
     public virtual string Owner { get; }
 
-    /// <summary>The lease that keeps it: rows put under it go away when the hold ends.</summary>
+    /// <summary>The lock's lease. Rows attached to it are deleted when the lock is released or lost.</summary>
     public virtual long Lease { get; }
 
     /// <summary>
-    /// Cancelled when the lock was lost, or may have been: its lease was not confirmed for its whole time, counted from before
-    /// the last confirmed request went out. What was begun under the lock must stop then; what must not be done by two also
-    /// needs the <see cref="Fence"/>, for a process can be paused between looking and writing. Never cancelled by releasing.
+    /// Cancelled when the lock was lost or may have been: a full time to live has passed since the last successful
+    /// renewal was sent. Stop all work under the lock then. Exclusive writes also need the <see cref="Fence"/>, because
+    /// a process can be paused between checking this token and writing. Releasing does not cancel it.
     /// </summary>
     public virtual CancellationToken Lost => _keeper.Lost;
 
-    /// <summary>Releases the lock: the next in the queue has it.</summary>
-    /// <param name="cancellation">Gives up; the lock then ends with its time to live.</param>
+    /// <summary>Releases the lock, which passes to the next waiter.</summary>
+    /// <param name="cancellation">Cancels the call. The lock then ends when its time to live expires.</param>
     /// <returns>Whether it was held until now; false when it had been lost, or released before.</returns>
     public virtual async Task<bool> ReleaseAsync(CancellationToken cancellation = default) =>
         _keeper.Stop()
@@ -45,7 +47,10 @@ public class LockHandle : IAsyncDisposable
             _keeper.Session,
             cancellation);
 
-    /// <summary>As <see cref="ReleaseAsync"/>. When the cluster can't be reached, the lock ends with its time to live.</summary>
+    /// <summary>
+    /// Releases the lock, as <see cref="ReleaseAsync"/> does. If the cluster is unreachable, the lock ends when its
+    /// time to live expires.
+    /// </summary>
     public virtual async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
@@ -55,7 +60,7 @@ public class LockHandle : IAsyncDisposable
         }
         catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
         {
-            // It ends by itself soon.
+            // The lock will expire on its own.
         }
     }
 }

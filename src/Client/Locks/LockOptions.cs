@@ -9,65 +9,69 @@ public sealed record LockOptions
     public TimeSpan TimeToLive { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long to wait in the lock's queue, first come first served; null for the method's own default: to wait as long as it
-    /// takes for <see cref="LockClient.AcquireAsync"/>, not at all for <see cref="LockClient.TryAcquireAsync"/>. Who waits for
-    /// longer than half an hour begins again at the queue's end.
+    /// How long to wait in the lock's first-come, first-served queue. Null means indefinitely for
+    /// <see cref="LockClient.AcquireAsync"/>, and no wait for <see cref="LockClient.TryAcquireAsync"/>. After half an
+    /// hour a waiter moves to the end of the queue.
     /// </summary>
     public TimeSpan? Wait { get; init; }
 
     /// <summary>
-    /// Who holds it; null for a name that nobody else has. To the cluster the same owner is the same holder: two handles with
-    /// one given name hold the lock together.
+    /// The owner's name; null generates a unique one. The cluster treats equal names as one holder, so two handles with
+    /// the same name hold the lock together.
     /// </summary>
     public string? Owner { get; init; }
 
     /// <summary>
-    /// Rows that only the holder may write, with the fence: guarded from the first grant on, also while nobody holds the lock,
-    /// until the guard is dropped (<see cref="LockRelease.DropGuard"/>). All are of one table.
+    /// The rows that can be written only with the lock's fence. They are guarded from the first grant until the guard
+    /// is dropped (<see cref="LockRelease.DropGuard"/>), even while the lock is free. All must be in one table.
     /// </summary>
     public ImmutableArray<LockGuard> Guard { get; init; } = [];
 
-    /// <summary>How long to try beyond the waiting; null for the client's <see cref="RaftClusterOptions.Patience"/>.</summary>
+    /// <summary>
+    /// The timeout in addition to <see cref="Wait"/>; null uses <see cref="RaftClusterOptions.Patience"/>.
+    /// </summary>
     public TimeSpan? Patience { get; init; }
 }
 
 /// <summary>Rows that only a lock's holder may write.</summary>
 /// <param name="Table">Their table.</param>
-/// <param name="Prefix">How their keys begin.</param>
+/// <param name="Prefix">The key prefix.</param>
 public sealed record LockGuard(string Table, string Prefix)
 {
-    /// <summary>Rows of <c>kv</c>.</summary>
-    /// <param name="prefix">How their keys begin.</param>
+    /// <summary>Creates a guard for rows of <c>kv</c>.</summary>
+    /// <param name="prefix">The key prefix.</param>
     public static LockGuard Kv(string prefix) => new("kv", prefix);
 }
 
-/// <summary>Whose hold on a lock is to end.</summary>
+/// <summary>Selects the holder or waiter to release.</summary>
 public sealed record LockRelease
 {
-    /// <summary>The owner's, whether it holds the lock or waits for it.</summary>
+    /// <summary>Releases this owner, whether it holds the lock or waits for it.</summary>
     public string? Owner { get; init; }
 
-    /// <summary>This grant's.</summary>
+    /// <summary>Releases the grant with this fence number.</summary>
     public long? Fence { get; init; }
 
-    /// <summary>Whoever's it is.</summary>
+    /// <summary>Releases the current holder, whoever it is.</summary>
     public bool Force { get; init; }
 
-    /// <summary>Also lets everybody write the rows that the lock guards.</summary>
+    /// <summary>Also drops the guard, so that its rows can be written without a fence.</summary>
     public bool DropGuard { get; init; }
 
-    /// <summary>How long to try; null for the client's <see cref="RaftClusterOptions.Patience"/>.</summary>
+    /// <summary>
+    /// The timeout of the call, including retries; null uses <see cref="RaftClusterOptions.Patience"/>.
+    /// </summary>
     public TimeSpan? Patience { get; init; }
 }
 
-/// <summary>What is known of a lock.</summary>
+/// <summary>The status of a lock.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Owner">Who holds it; null for nobody.</param>
+/// <param name="Owner">The current holder; null if the lock is free.</param>
 /// <param name="Fence">The number of the holder's grant; without a holder, of the last one.</param>
-/// <param name="Lease">The lease that keeps it.</param>
-/// <param name="Since">Since when it is held.</param>
+/// <param name="Lease">The holder's lease.</param>
+/// <param name="Since">When the holder acquired the lock.</param>
 /// <param name="Guard">The rows it guards.</param>
-/// <param name="Waiters">Who waits for it, the next first.</param>
+/// <param name="Waiters">The waiters, in queue order.</param>
 public sealed record LockStatus(
     string Name,
     string? Owner,
@@ -79,36 +83,36 @@ public sealed record LockStatus(
 
 /// <summary>A lock in a list.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Owner">Who holds it; null for nobody.</param>
+/// <param name="Owner">The current holder; null if the lock is free.</param>
 /// <param name="Fence">The number of the holder's grant; without a holder, of the last one.</param>
-/// <param name="Lease">The lease that keeps it.</param>
-/// <param name="Since">Since when it is held.</param>
+/// <param name="Lease">The holder's lease.</param>
+/// <param name="Since">When the holder acquired the lock.</param>
 /// <param name="Guard">The rows it guards.</param>
-/// <param name="Waiting">How many wait for it.</param>
+/// <param name="Waiting">The number of waiters.</param>
 public sealed record ListedLock(
     string Name, string? Owner, long Fence, long? Lease, DateTimeOffset? Since, IReadOnlyList<LockGuard> Guard, int Waiting);
 
-/// <summary>Who waits for a lock.</summary>
-/// <param name="Owner">Who.</param>
-/// <param name="Lease">The lease that keeps its place.</param>
-/// <param name="Since">Since when.</param>
+/// <summary>An owner that is waiting for a lock.</summary>
+/// <param name="Owner">The owner's name.</param>
+/// <param name="Lease">The lease that keeps its position in the queue.</param>
+/// <param name="Since">When it started waiting.</param>
 public sealed record LockWaiter(string Owner, long? Lease, DateTimeOffset? Since);
 
-/// <summary>What came of trying to acquire a lock.</summary>
+/// <summary>The result of trying to acquire a lock.</summary>
 public abstract record LockResult
 {
     private LockResult()
     {
     }
 
-    /// <summary>It is held: release it by disposing of the handle.</summary>
-    /// <param name="Handle">The hold on it.</param>
+    /// <summary>The lock was acquired. Dispose of the handle to release it.</summary>
+    /// <param name="Handle">The handle of the lock.</param>
     public sealed record Acquired(LockHandle Handle) : LockResult;
 
-    /// <summary>Another holds it, and the time for waiting is over.</summary>
-    /// <param name="Owner">Who.</param>
+    /// <summary>Another owner holds the lock, and the wait has timed out.</summary>
+    /// <param name="Owner">The current holder.</param>
     /// <param name="Fence">The number of its grant.</param>
-    /// <param name="Since">Since when.</param>
+    /// <param name="Since">When the holder acquired the lock.</param>
     public sealed record Held(string? Owner, long? Fence, DateTimeOffset? Since) : LockResult
     {
         internal string By => (Shown, Since) switch
@@ -118,7 +122,10 @@ public abstract record LockResult
             (var owner, { } since) => $" by '{owner}' since {since:yyyy-MM-dd'T'HH:mm:ss'Z'}",
         };
 
-        /// <summary>Whoever takes a lock chooses its owner's text, which must not command the terminal or the log that it is shown in.</summary>
+        /// <summary>
+        /// The owner with control characters escaped. Another client chose this text, and it must not be able to
+        /// control a terminal or forge log lines.
+        /// </summary>
         private string? Shown => Owner is null ? null
             : string.Concat(Owner.Select(letter => char.IsControl(letter) ? $"\\u{(int)letter:x4}" : letter.ToString()));
     }

@@ -49,7 +49,7 @@ internal static class LockTarget
 /// <summary>Names for holders of locks.</summary>
 internal static class LockOwner
 {
-    /// <summary>One that nobody else has, and that tells where to look.</summary>
+    /// <summary>Generates a unique owner name that includes the machine and the process id.</summary>
     internal static string New() => string.Create(
         CultureInfo.InvariantCulture, $"{Environment.MachineName}/{Environment.ProcessId}/{Guid.CreateVersion7():N}");
 }

@@ -4,9 +4,9 @@ using System.Text.Json;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Who the members of the cluster are, and changes of that. Every call goes to the leader, and throws what
-/// <see cref="RaftClusterClient"/>'s do; a change that is refused (<c>would-lose-quorum</c>, …) is a
-/// <see cref="RaftClusterException"/> with its code, and one that another change is in the way of is tried again.
+/// Lists and changes the cluster's members. Every call goes to the leader, and throws the same exceptions as other
+/// calls of <see cref="RaftClusterClient"/>. A rejected change throws <see cref="RaftClusterException"/> with a code
+/// such as <c>would-lose-quorum</c>. A change that is blocked by another change is retried.
 /// </summary>
 public sealed class ClusterMembers
 {
@@ -16,44 +16,45 @@ public sealed class ClusterMembers
 
     internal ClusterMembers(Dispatcher dispatcher) => _dispatcher = dispatcher;
 
-    /// <summary>The members, as the leader sees them.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Lists the members, as the leader sees them.</summary>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> ListAsync(CancellationToken cancellation = default) =>
         SendAsync(new Call(HttpMethod.Get, Root) { PrefersLeader = true }, cancellation);
 
     /// <summary>Adds a member, which begins as a learner. Adding it again with the same addresses changes nothing.</summary>
     /// <param name="member">The new member.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> AddAsync(NewMember member, CancellationToken cancellation = default) => SendAsync(
         Change(HttpMethod.Post, Root, JsonSerializer.SerializeToUtf8Bytes(member, ClientJson.Default.NewMember)), cancellation);
 
     /// <summary>Changes a member's addresses, its role, or how it is promoted.</summary>
     /// <param name="id">The member.</param>
-    /// <param name="change">What is to be otherwise; null for what stays.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="change">The properties to change.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> AlterAsync(string id, MemberChange change, CancellationToken cancellation = default) => SendAsync(
         Change(HttpMethod.Patch, Target(id), JsonSerializer.SerializeToUtf8Bytes(change, ClientJson.Default.MemberChange)), cancellation);
 
-    /// <summary>Removes a member: it stops itself when it hears of it.</summary>
+    /// <summary>Removes a member. The node stops itself when it learns of its removal.</summary>
     /// <param name="id">The member.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> RemoveAsync(string id, CancellationToken cancellation = default) =>
         SendAsync(Change(HttpMethod.Delete, Target(id), []), cancellation);
 
     /// <summary>
-    /// Removes a member that is lost for good, also one that had begun to hand its rows over. Rows of tables without a
-    /// leader that only this member has are lost. A member that responds is removed as by <see cref="RemoveAsync"/>.
+    /// Removes a member that is permanently lost, even one that had started to hand its rows over. Rows of tables
+    /// without a leader that only this member has are lost. A member that responds is removed as by
+    /// <see cref="RemoveAsync"/>.
     /// </summary>
     /// <param name="id">The member.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> RemoveDeadAsync(string id, CancellationToken cancellation = default) =>
         SendAsync(Change(HttpMethod.Delete, $"{Target(id)}?dead=true", []), cancellation);
 
     /// <summary>
-    /// Raises the cluster's state version to the newest, which ends the way back to an older release. It is refused
-    /// with <c>not-supported</c> while a member runs an older one.
+    /// Raises the cluster's state version to the newest, after which a downgrade is no longer possible. It is rejected
+    /// with <c>not-supported</c> while a member runs an older release.
     /// </summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> FinishUpgradeAsync(CancellationToken cancellation = default) =>
         SendAsync(Change(HttpMethod.Post, "/v1/cluster/upgrade", []), cancellation);
 

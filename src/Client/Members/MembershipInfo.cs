@@ -1,12 +1,12 @@
 namespace RaftCluster.Client;
 
-/// <summary>Who the members are: <c>/v1/members</c>.</summary>
+/// <summary>The cluster's membership: <c>/v1/members</c>.</summary>
 public sealed record MembershipInfo
 {
     /// <summary>The cluster's name.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>The index of the entry by which they are the members; 0 while they are those the cluster began with.</summary>
+    /// <summary>The index of the log entry that established this membership; 0 for the initial membership.</summary>
     public long Index { get; init; }
 
     /// <summary>Whether that entry is committed.</summary>
@@ -35,13 +35,13 @@ public sealed record ListedMember
     /// <summary><c>voter</c> or <c>learner</c>.</summary>
     public string? Role { get; init; }
 
-    /// <summary>How it gets a vote: <c>auto</c>, <c>manual</c> or <c>never</c>.</summary>
+    /// <summary>How the member is promoted to a voter: <c>auto</c>, <c>manual</c> or <c>never</c>.</summary>
     public string? Promote { get; init; }
 
     /// <summary>The base URL of its HTTP API.</summary>
     public Uri? Url { get; init; }
 
-    /// <summary>Where it listens for the other nodes.</summary>
+    /// <summary>The address on which the member listens for other nodes.</summary>
     public string? Peer { get; init; }
 
     /// <summary>The last entry known to be on its disk.</summary>
@@ -50,10 +50,12 @@ public sealed record ListedMember
     /// <summary>How many entries it lacks.</summary>
     public long? Lag { get; init; }
 
-    /// <summary>Milliseconds since it last answered the leader; null for never.</summary>
+    /// <summary>The milliseconds since the member last responded to the leader; null if it never has.</summary>
     public double? LastContactMs { get; init; }
 
-    /// <summary>Its zone for placed tables; null until there is one, or an operator states it.</summary>
+    /// <summary>
+    /// The member's zone for placed tables; null until such a table exists or an operator sets the zone.
+    /// </summary>
     public string? Zone { get; init; }
 
     /// <summary>Its share of the partitions of placed tables; null as <see cref="Zone"/> is.</summary>
@@ -67,22 +69,24 @@ public sealed record ListedMember
 /// <param name="Promote">How it gets a vote: <c>auto</c> when it has caught up (the default), <c>manual</c>, or <c>never</c> for a read replica.</param>
 public sealed record NewMember(string Id, string Url, string Peer, string? Promote = null);
 
-/// <summary>What is to be otherwise with a member; null for what stays.</summary>
+/// <summary>A change to a member. Properties that are null stay unchanged.</summary>
 public sealed record MemberChange
 {
     /// <summary>The base URL of its HTTP API.</summary>
     public string? Url { get; init; }
 
-    /// <summary>Where it listens for the other nodes.</summary>
+    /// <summary>The address on which the member listens for other nodes.</summary>
     public string? Peer { get; init; }
 
     /// <summary><c>voter</c> or <c>learner</c>.</summary>
     public string? Role { get; init; }
 
-    /// <summary>How it gets a vote: <c>auto</c>, <c>manual</c> or <c>never</c>.</summary>
+    /// <summary>How the member is promoted to a voter: <c>auto</c>, <c>manual</c> or <c>never</c>.</summary>
     public string? Promote { get; init; }
 
-    /// <summary>Its zone for placed tables. Zone and weight change without anything else.</summary>
+    /// <summary>
+    /// The member's zone for placed tables. Zone and weight can't be changed together with other properties.
+    /// </summary>
     public string? Zone { get; init; }
 
     /// <summary>Its share of the partitions of placed tables, from 0 to 10,000; 0 holds nothing.</summary>

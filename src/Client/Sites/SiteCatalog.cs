@@ -3,7 +3,9 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>The clusters that share tables with this one: <c>/v1/sites</c>. It takes a token of an administrator.</summary>
+/// <summary>
+/// Manages sites, the clusters that share tables with this one (<c>/v1/sites</c>). Requires an administrator's token.
+/// </summary>
 public sealed class SiteCatalog
 {
     private const string Path = "/v1/sites";
@@ -13,32 +15,32 @@ public sealed class SiteCatalog
 
     internal SiteCatalog(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
 
-    /// <summary>Lists them, as the leader knows them.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Lists the sites, as the leader knows them.</summary>
+    /// <param name="cancellation">Cancels the call.</param>
     public async Task<SiteList> ListAsync(CancellationToken cancellation = default) => Requests.Body(
         await _dispatcher.SendAsync(_requests.Read("site.list", Path, ReadOptions.Default), cancellation), ClientJson.Default.SiteList);
 
-    /// <summary>Gives this cluster the name by which others know it.</summary>
+    /// <summary>Sets this cluster's site name, by which other sites refer to it.</summary>
     /// <remarks>A restored site talks to the other sites only after this.</remarks>
     /// <param name="name">The name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task NameAsync(string name, CancellationToken cancellation = default) =>
         PutAsync(name, JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Own: true), ClientJson.Default.SiteBody), cancellation);
 
-    /// <summary>Says where another cluster is: its changes to shared tables come here from then on.</summary>
+    /// <summary>Links another site. Its changes to shared tables are replicated here from then on.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="urls">The HTTP APIs of its nodes.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public Task AddAsync(string name, IEnumerable<Uri> urls, CancellationToken cancellation = default) => PutAsync(
         name,
         JsonSerializer.SerializeToUtf8Bytes(new SiteBody([.. urls.Select(static url => url.GetLeftPart(UriPartial.Authority))]), ClientJson.Default.SiteBody),
         cancellation);
 
     /// <summary>
-    /// Has this cluster and another one compare their shared rows, and repair them. It does not wait for that.
+    /// Starts a comparison and repair of the rows shared with another site, without waiting for it to finish.
     /// </summary>
-    /// <param name="name">The other one's name.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="name">The other site's name.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The round. It has ended when <see cref="SiteInfo.Comparison"/> shows it, or a later one, for both
     /// sites.</returns>
     /// <exception cref="RaftClusterException">There is no such site, or the leader's version can't compare.</exception>
@@ -57,10 +59,10 @@ public sealed class SiteCatalog
                 site => site.Name == name).Comparison!.Round;
     }
 
-    /// <summary>Ends the link to another cluster. What came from there stays.</summary>
+    /// <summary>Removes the link to another site. Rows replicated from it remain.</summary>
     /// <param name="name">Its name.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether there was one.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether the link existed.</returns>
     public async Task<bool> RemoveAsync(string name, CancellationToken cancellation = default)
     {
         var answer = await _dispatcher.SendAsync(
@@ -68,28 +70,34 @@ public sealed class SiteCatalog
         return answer.Status is not HttpStatusCode.NotFound;
     }
 
-    /// <summary>Has another cluster write the rows of a shared table whose keys begin so.</summary>
+    /// <summary>Moves the home of a key prefix of a shared table to another site.</summary>
     /// <remarks>
-    /// The cluster that writes them gives them away, so ask that one. The new one begins when it has all that was written before: until then
-    /// such writes are refused, and nothing is done.
+    /// Call this at the current home site. The new home starts accepting writes once it has replicated all earlier
+    /// ones. Until then such writes are rejected without effect.
     /// </remarks>
     /// <param name="table">The table, whose rule is <see cref="ConflictRule.Home"/>.</param>
-    /// <param name="prefix">How the keys begin; empty for all that no other beginning names.</param>
-    /// <param name="site">The cluster that is to write them.</param>
-    /// <param name="force">Takes them from a cluster that is lost for good. What it still writes comes into conflict.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">There is no such table, or another cluster must give the rows away.</exception>
+    /// <param name="prefix">The key prefix; empty for all keys that no other prefix covers.</param>
+    /// <param name="site">The new home site.</param>
+    /// <param name="force">
+    /// Takes the rows over from a site that is permanently lost. Anything that site still writes causes conflicts.
+    /// </param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// The table does not exist, or another site is the current home.
+    /// </exception>
     public Task MoveHomeAsync(string table, string prefix, string site, bool force = false, CancellationToken cancellation = default) => ChangeAsync(
         table,
         found => found with { Home = new Dictionary<string, string>(found.Home ?? new Dictionary<string, string>(), StringComparer.Ordinal) { [prefix] = site } },
         force,
         cancellation);
 
-    /// <summary>Lets a table join that of the other sites, although the link waits for a decision.</summary>
+    /// <summary>
+    /// Confirms that a table should join the other sites' table, when the link is waiting for that decision.
+    /// </summary>
     /// <remarks>Rows from an earlier sharing then merge, also those that another site has deleted since.</remarks>
     /// <param name="table">The table.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">The table does not wait, or its sums would count twice.</exception>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">The table is not waiting, or its sums would be counted twice.</exception>
     public async Task JoinAsync(string table, CancellationToken cancellation = default)
     {
         var own = (await ListAsync(cancellation)).Name ?? throw new RaftClusterException(
@@ -101,24 +109,32 @@ public sealed class SiteCatalog
 
     /// <summary>Takes this cluster out of a table's sharing. Every site keeps its rows.</summary>
     /// <param name="table">The table.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table.</exception>
     public Task UnshareAsync(string table, CancellationToken cancellation = default) =>
         UnshareAsync(table, force: false, cancellation);
 
-    /// <summary>The same, also if this cluster is a home. The table's owner then takes its rows.</summary>
+    /// <summary>
+    /// Stops sharing a table, optionally even if this site is a home. The table's owner then becomes the home of those
+    /// rows.
+    /// </summary>
     /// <param name="table">The table.</param>
-    /// <param name="force">Whether to leave though rows are written here.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="force">Whether to leave even if this site is a home.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table.</exception>
     public Task UnshareAsync(string table, bool force, CancellationToken cancellation = default) =>
         ChangeAsync(table, Unshared, force, cancellation);
 
-    /// <summary>Takes a cluster that is lost for good out of all tables, and ends the link. This one writes the rows whose home it was.</summary>
-    /// <remarks>Ask one of the remaining sites. The others follow its definitions, and only have to end their links.</remarks>
+    /// <summary>
+    /// Removes a permanently lost site from all tables, and removes its link. This site becomes the home of the lost
+    /// site's rows.
+    /// </summary>
+    /// <remarks>
+    /// Call this at one of the remaining sites. The others adopt its definitions, and only have to remove their links.
+    /// </remarks>
     /// <param name="name">Its name.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>Whether a link or a table knew it.</returns>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether any link or table referred to the site.</returns>
     public async Task<bool> RemoveLostAsync(string name, CancellationToken cancellation = default)
     {
         var own = (await ListAsync(cancellation)).Name;

@@ -1,20 +1,20 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// How far this cluster and another one have compared their shared rows. Each looks for what it lacks itself.
+/// The progress of comparing shared rows with another site. Each site looks for the rows that it lacks itself.
 /// </summary>
 public sealed record SiteComparison
 {
     /// <summary>The number of the last comparison that has begun here; 0 for none.</summary>
     public long Round { get; init; }
 
-    /// <summary>The same at the other site.</summary>
+    /// <summary>The number of the last comparison that started at the other site.</summary>
     public long RoundThere { get; init; }
 
     /// <summary>How many rows were found to differ, at either site, and are not known to be repaired.</summary>
     public long Differing { get; init; }
 
-    /// <summary>Whether the other site's version compares, too.</summary>
+    /// <summary>Whether the other site's version also supports comparison.</summary>
     public bool IsMutual { get; init; }
 
     /// <summary>What this site found in its last comparison; null for none.</summary>
@@ -42,7 +42,7 @@ public sealed record ComparedRows
     /// <summary>How many tables that one site shares with the other were not compared.</summary>
     public int Skipped { get; init; }
 
-    /// <summary>The first ten of them; null from a node that does not say.</summary>
+    /// <summary>The first ten skipped tables; null if the node does not report them.</summary>
     public IReadOnlyList<SkippedTable>? SkippedTables { get; init; }
 }
 

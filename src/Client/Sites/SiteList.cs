@@ -3,7 +3,7 @@ namespace RaftCluster.Client;
 /// <summary>This cluster and the others that it shares tables with.</summary>
 public sealed record SiteList
 {
-    /// <summary>What the others call this cluster; null before it has a name.</summary>
+    /// <summary>This cluster's site name; null if it has none yet.</summary>
     public string? Name { get; init; }
 
     /// <summary>How many rows of shared tables have several versions.</summary>
@@ -12,22 +12,22 @@ public sealed record SiteList
     /// <summary>How many versions lost, and are kept to be read.</summary>
     public long Lost { get; init; }
 
-    /// <summary>Its first id, which a restore keeps; null before it has a name.</summary>
+    /// <summary>This cluster's original id, which a restore preserves; null before it has a site name.</summary>
     public string? Lineage { get; init; }
 
     /// <summary>The version of the leader's program.</summary>
     public string? Version { get; init; }
 
-    /// <summary>For how long history is kept for a site that is away, in milliseconds.</summary>
+    /// <summary>How long history is retained for an unreachable site, in milliseconds.</summary>
     public long BacklogLimitMs { get; init; }
 
     /// <summary>Sites that tables are shared with, and that are not linked.</summary>
     public IReadOnlyList<string> Unlinked { get => field ?? []; init; }
 
-    /// <summary>Risks for shared rows that stop no link, each as a sentence with what to do.</summary>
+    /// <summary>Warnings about shared rows that do not stop any link, each with advice.</summary>
     public IReadOnlyList<string> Warnings { get => field ?? []; init; }
 
-    /// <summary>The others, by name.</summary>
+    /// <summary>The other sites, in order of name.</summary>
     public IReadOnlyList<SiteInfo> Items { get => field ?? []; init; }
 }
 
@@ -40,13 +40,13 @@ public sealed record SiteInfo
     /// <summary>The HTTP APIs of its nodes.</summary>
     public IReadOnlyList<Uri> Urls { get; init; } = [];
 
-    /// <summary>How long ago it answered, in milliseconds; null for never.</summary>
+    /// <summary>The milliseconds since the site last responded; null if it never has.</summary>
     public long? HeardMsAgo { get; init; }
 
-    /// <summary>How many of its revisions were not looked at yet.</summary>
+    /// <summary>The number of the site's revisions that have not been processed here yet.</summary>
     public long Behind { get; init; }
 
-    /// <summary>For how long something of it has been missing here, in milliseconds.</summary>
+    /// <summary>The replication lag from the site, in milliseconds.</summary>
     public long LagMs { get; init; }
 
     /// <summary>How many revisions of this cluster it has not confirmed.</summary>
@@ -55,19 +55,19 @@ public sealed record SiteInfo
     /// <summary>The age of the oldest of them, in milliseconds.</summary>
     public long BacklogMs { get; init; }
 
-    /// <summary>How far its clock is ahead, in milliseconds; null before it answered.</summary>
+    /// <summary>How far its clock is ahead, in milliseconds; null before it has responded.</summary>
     public long? ClockOffsetMs { get; init; }
 
-    /// <summary>The version of its program; null before it answered.</summary>
+    /// <summary>The version of its program; null before it has responded.</summary>
     public string? Version { get; init; }
 
-    /// <summary>Its first id, which a restore keeps; null before it answered.</summary>
+    /// <summary>The site's original id, which a restore preserves; null before it has responded.</summary>
     public string? Lineage { get; init; }
 
     /// <summary>The tables that are shared with it.</summary>
     public IReadOnlyList<string> Tables { get => field ?? []; init; }
 
-    /// <summary>Those of <see cref="Tables"/> that it has heard of, and does not share.</summary>
+    /// <summary>The tables among <see cref="Tables"/> that the site knows of but does not share.</summary>
     public IReadOnlyList<string> Refused { get => field ?? []; init; }
 
     /// <summary>The table that is being copied from it; null for none.</summary>
@@ -79,6 +79,9 @@ public sealed record SiteInfo
     /// <summary>Why the link waits, as a sentence; null when it does not.</summary>
     public string? Waits { get; init; }
 
-    /// <summary>The same in a word, as <c>unreachable</c>, <c>refused</c>, <c>clock</c> or <c>definition</c>; null when the link does not wait.</summary>
+    /// <summary>
+    /// A short code for <see cref="Waits"/>, such as <c>unreachable</c>, <c>refused</c>, <c>clock</c> or
+    /// <c>definition</c>; null if the link is not waiting.
+    /// </summary>
     public string? Reason { get; init; }
 }

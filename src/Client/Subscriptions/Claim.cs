@@ -3,8 +3,8 @@ using System.Text.Json;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The events of one <c>take</c>. It gathers what the worker says of them into few requests, and extends the claim
-/// until it is disposed.
+/// A worker's claim on the events of one <c>take</c>. It batches the worker's verdicts (done, failed or released) into
+/// few requests, and extends the claim until it is disposed.
 /// </summary>
 internal sealed class Claim : IAsyncDisposable
 {
@@ -43,12 +43,12 @@ internal sealed class Claim : IAsyncDisposable
     /// <summary>Is cancelled when the cluster has ended the claim, or has not extended it in time.</summary>
     internal CancellationToken Lost { get; }
 
-    /// <summary>Is cancelled when the worker stops. An event that it leaves then has not failed.</summary>
+    /// <summary>Cancelled when the worker stops. An event that it abandons then does not count as failed.</summary>
     internal CancellationToken Stopping { get; set; }
 
     private TimeProvider Time => _calls.Dispatcher.Time;
 
-    /// <summary>The worker gets to see an event.</summary>
+    /// <summary>Marks an event as handed to the worker.</summary>
     internal void Begin(string id)
     {
         lock (_lock)
@@ -57,7 +57,7 @@ internal sealed class Claim : IAsyncDisposable
         }
     }
 
-    /// <summary>An event is done, unless it has a verdict already.</summary>
+    /// <summary>Marks an event as done, unless it already has a verdict.</summary>
     internal void Finish(string id)
     {
         lock (_lock)
@@ -69,7 +69,7 @@ internal sealed class Claim : IAsyncDisposable
         }
     }
 
-    /// <summary>An event failed, unless it has a verdict already.</summary>
+    /// <summary>Marks an event as failed, unless it already has a verdict.</summary>
     internal void Fail(string id, TimeSpan? after, string? why)
     {
         lock (_lock)
@@ -116,7 +116,9 @@ internal sealed class Claim : IAsyncDisposable
         }
     }
 
-    /// <summary>Settles all events: one that was begun and not finished has failed, and the rest goes back.</summary>
+    /// <summary>
+    /// Settles all remaining events: those that were started but not finished have failed, and the rest are released.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         try
@@ -125,7 +127,7 @@ internal sealed class Claim : IAsyncDisposable
             await _keeping;
             if (BlockingCalls.IsOn)
             {
-                // An extension was under way, and the worker must not go on on its thread.
+                // An extension was in flight. Don't let the worker continue on the renewal thread.
                 await Task.Yield();
             }
 
@@ -177,11 +179,11 @@ internal sealed class Claim : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // The worker is through with the claim.
+            // The worker has finished with the claim.
         }
         catch (RaftClusterException)
         {
-            // The last settlement meets the same refusal, and hands it to the worker.
+            // The final settlement will get the same rejection, and throw it to the worker.
             await _lost.CancelAsync();
         }
     }
@@ -194,7 +196,7 @@ internal sealed class Claim : IAsyncDisposable
         }
     }
 
-    /// <returns>False when the claim is over or the cluster is out of reach: the events then come again.</returns>
+    /// <returns>False if the claim has ended or the cluster is unreachable. The events are then redelivered.</returns>
     private async Task<bool> SendAsync(string action, Settlement body, CancellationToken cancellationToken)
     {
         var json = JsonSerializer.SerializeToUtf8Bytes(body, SubscriptionJson.Default.Settlement);

@@ -3,23 +3,23 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>Makes the calls under <c>/v1/subscriptions</c>, and reads their answers.</summary>
+/// <summary>Makes the calls under <c>/v1/subscriptions</c>, and reads their responses.</summary>
 internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests)
 {
     internal const string Path = "/v1/subscriptions";
 
-    /// <summary>A row may be as deep as a reader allows by default, and lies inside an event.</summary>
+    /// <summary>A row may already be nested to the reader's default limit, and an event wraps it.</summary>
     private static readonly JsonDocumentOptions _deep = new() { MaxDepth = 256 };
 
     internal Dispatcher Dispatcher => dispatcher;
 
     internal TimeSpan Patience => requests.Patience;
 
-    /// <summary>A read. The leader answers it, whatever consistency the client has by default.</summary>
+    /// <summary>Builds a read. The leader serves it, regardless of the client's default consistency.</summary>
     internal static Call Read(string name, string target) =>
         new(HttpMethod.Get, target) { Name = $"subscription.{name}", PrefersLeader = true };
 
-    /// <summary>A write that does no harm when it is sent twice.</summary>
+    /// <summary>Builds an idempotent write.</summary>
     internal static Call Write(string name, HttpMethod method, string target, ReadOnlyMemory<byte> body = default) =>
         new(method, target)
         {
@@ -30,7 +30,7 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
             IsRepeatable = true,
         };
 
-    /// <summary>Reads an answer. A missing subscription is a failure here.</summary>
+    /// <summary>Reads a response. A missing subscription is a failure here.</summary>
     internal static T Body<T>(Attempt.Answered answer, Func<JsonElement, T> read)
     {
         if (answer.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)

@@ -7,12 +7,12 @@ public sealed class SubscriptionCatalog
 
     internal SubscriptionCatalog(SubscriptionCalls calls) => _calls = calls;
 
-    /// <summary>One subscription, which need not exist yet. Nothing is sent.</summary>
+    /// <summary>Returns a client for one subscription, which need not exist yet. No request is sent.</summary>
     /// <param name="name">Its name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
     public SubscriptionClient this[string name] => new(name, _calls);
 
-    /// <summary>The subscriptions that this client's token may use, by name.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Lists the subscriptions that this client's token may use, in order of name.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<IReadOnlyList<SubscriptionStatus>> ListAsync(CancellationToken cancellationToken = default) =>
         _calls.SendAsync<IReadOnlyList<SubscriptionStatus>>(
             SubscriptionCalls.Read("list", SubscriptionCalls.Path),

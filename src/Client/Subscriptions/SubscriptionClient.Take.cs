@@ -11,15 +11,15 @@ public sealed partial class SubscriptionClient
     internal const string UsesReflection = "It reads rows by reflection. Use the overload that takes a JsonTypeInfo.";
 
     /// <summary>
-    /// Takes events, without an end. An event is done when the loop asks for the next one, unless its body has called
-    /// <see cref="TakenEvent.Again"/>. An event whose body ends the loop, by an exception or <c>break</c>, comes again.
-    /// That counts as a failed attempt, unless the loop was cancelled.
-    /// The client extends the claim while the body runs.
+    /// Receives events indefinitely. An event is acknowledged when the loop requests the next one, unless the loop body
+    /// called <see cref="TakenEvent.Again"/>. If the body exits the loop with an exception or <c>break</c>, the event
+    /// is redelivered. That counts as a failed attempt, unless the loop was cancelled. The client extends the claim
+    /// while the body runs.
     /// </summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     /// <exception cref="RaftClusterException">
-    /// The subscription is missing or lost, the token may not use it, or the cluster stays out of reach.
+    /// The subscription is missing or lost, the token may not use it, or the cluster stays unreachable.
     /// </exception>
     public IAsyncEnumerable<TakenEvent> Take(
         TakeOptions? options = null, CancellationToken cancellationToken = default) =>
@@ -27,9 +27,9 @@ public sealed partial class SubscriptionClient
 
     /// <summary>
     /// As <see cref="Take(TakeOptions?, CancellationToken)"/>, with the rows read as <typeparamref name="T"/>. An event
-    /// whose row is no such JSON fails its attempt without reaching the loop.
+    /// whose row can't be deserialized fails its attempt without reaching the loop.
     /// </summary>
-    /// <param name="type">How rows are read, without reflection.</param>
+    /// <param name="type">The JSON metadata for reading rows without reflection.</param>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     public IAsyncEnumerable<TakenEvent<T>> Take<T>(
@@ -46,10 +46,10 @@ public sealed partial class SubscriptionClient
         Take(Reflected<T>(), options, cancellationToken);
 
     /// <summary>
-    /// Takes events in batches of up to <see cref="TakeOptions.Most"/>. A batch is done when the loop asks for the next
-    /// one, but for the events on which its body has called <see cref="TakenEvent.Again"/>.
+    /// Receives events in batches of up to <see cref="TakeOptions.Most"/>. A batch is acknowledged when the loop
+    /// requests the next one, except for events on which the body called <see cref="TakenEvent.Again"/>.
     /// </summary>
-    /// <param name="type">How rows are read, without reflection.</param>
+    /// <param name="type">The JSON metadata for reading rows without reflection.</param>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     public async IAsyncEnumerable<IReadOnlyList<TakenEvent<T>>> TakeBatches<T>(
@@ -84,7 +84,10 @@ public sealed partial class SubscriptionClient
     [RequiresDynamicCode(UsesReflection)]
     internal static JsonTypeInfo<T> Reflected<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T));
 
-    /// <summary>One bad row must not end every worker that takes it.</summary>
+    /// <summary>
+    /// Returns a reader that fails only the event whose row can't be deserialized, so that one bad row does not stop
+    /// every worker.
+    /// </summary>
     private static Func<Claim, SubscriptionEvent, TakenEvent<T>?> Reader<T>(JsonTypeInfo<T> type, TakeOptions? options)
     {
         ArgumentNullException.ThrowIfNull(type);

@@ -7,7 +7,9 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>One subscription: its definition, its state, and its events.</summary>
+/// <summary>
+/// Defines, inspects and consumes one subscription: a named consumer of changes, whose progress the cluster tracks.
+/// </summary>
 public sealed partial class SubscriptionClient
 {
     private readonly SubscriptionCalls _calls;
@@ -22,9 +24,9 @@ public sealed partial class SubscriptionClient
     /// <summary>Its name.</summary>
     public string Name { get; }
 
-    /// <summary>Makes the subscription, or changes its definition. Its progress stays.</summary>
+    /// <summary>Creates the subscription, or changes its definition while keeping its progress.</summary>
     /// <param name="definition">Which changes it delivers, and how.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<DefinedSubscription> DefineAsync(
         SubscriptionDefinition definition, CancellationToken cancellationToken = default)
     {
@@ -33,15 +35,15 @@ public sealed partial class SubscriptionClient
         return DefineAsync(json, cancellationToken);
     }
 
-    /// <summary>Makes the subscription, or changes its definition, from the JSON that the node reads.</summary>
+    /// <summary>Creates the subscription, or changes its definition, from raw JSON.</summary>
     /// <param name="json">The definition.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<DefinedSubscription> DefineAsync(
         ReadOnlyMemory<byte> json, CancellationToken cancellationToken = default) =>
         StoreAsync(SubscriptionCalls.Write("define", HttpMethod.Put, _path, json), cancellationToken);
 
-    /// <summary>Tells how it is doing.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Returns the subscription's status.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>Null when there is no such subscription.</returns>
     public async Task<SubscriptionStatus?> GetAsync(CancellationToken cancellationToken = default)
     {
@@ -51,52 +53,52 @@ public sealed partial class SubscriptionClient
             : SubscriptionCalls.Body(answer, SubscriptionJson.StatusOf);
     }
 
-    /// <summary>Deletes it, with its progress and its dead letters.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>Whether it was there.</returns>
+    /// <summary>Deletes the subscription, with its progress and its dead letters.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>Whether it existed.</returns>
     public async Task<bool> DeleteAsync(CancellationToken cancellationToken = default)
     {
         var call = SubscriptionCalls.Write("delete", HttpMethod.Delete, _path);
         return (await _calls.Dispatcher.SendAsync(call, cancellationToken)).Status is not HttpStatusCode.NotFound;
     }
 
-    /// <summary>Stops its deliveries. The cluster goes on holding history for it.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Pauses delivery. The cluster continues to retain history for the subscription.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<SubscriptionStatus> PauseAsync(CancellationToken cancellationToken = default) =>
         _calls.SendAsync(Post("pause"), SubscriptionJson.StatusOf, cancellationToken);
 
-    /// <summary>Lets it deliver again, and makes the events due that wait for another attempt.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Resumes delivery. Events that are waiting for a retry become due at once.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<SubscriptionStatus> ResumeAsync(CancellationToken cancellationToken = default) =>
         _calls.SendAsync(Post("resume"), SubscriptionJson.StatusOf, cancellationToken);
 
-    /// <summary>Moves it to another revision. That is also how a lost subscription goes on.</summary>
+    /// <summary>Restarts delivery from another revision. This also recovers a lost subscription.</summary>
     /// <param name="from">The first revision: 0 for all rows first, null for the next change.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<DefinedSubscription> ReplayAsync(long? from, CancellationToken cancellationToken = default)
     {
         var call = Post("replay", $"{{\"from\":{from?.ToString(CultureInfo.InvariantCulture) ?? "\"now\""}}}");
 
-        // Sent again, "now" would be later, and skip the changes in between.
+        // On a retry, "now" would be later and skip the changes in between.
         return StoreAsync(call with { IsRepeatable = from is not null }, cancellationToken);
     }
 
     /// <summary>Delivers its dead letters again.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<SubscriptionStatus> ReplayDeadLettersAsync(CancellationToken cancellationToken = default) =>
         _calls.SendAsync(Post("replay", "{\"dead\":true}"), SubscriptionJson.StatusOf, cancellationToken);
 
-    /// <summary>Deletes its dead letters for good.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Permanently deletes the dead letters.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task<SubscriptionStatus> DiscardDeadLettersAsync(CancellationToken cancellationToken = default)
     {
-        // Sent again, it could discard letters that nobody has seen.
+        // A retry could discard dead letters that nobody has seen.
         var call = SubscriptionCalls.Write("discard", HttpMethod.Delete, $"{_path}/dead") with { IsRepeatable = false };
         return _calls.SendAsync(call, SubscriptionJson.StatusOf, cancellationToken);
     }
 
     /// <summary>Lists its dead letters, page by page.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async IAsyncEnumerable<DeadLetter> ListDeadLettersAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -117,12 +119,12 @@ public sealed partial class SubscriptionClient
         }
     }
 
-    /// <summary>Gives a webhook a new signing secret. The old one signs too for 24 hours.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Rotates a webhook's signing secret. Requests are also signed with the old one for 24 hours.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The new secret.</returns>
     public async Task<string> RotateSecretAsync(CancellationToken cancellationToken = default)
     {
-        // Drawn here, so that a lost answer loses no secret.
+        // Generate the secret here, so that a lost response does not lose it.
         var secret = $"whsec_{Convert.ToBase64String(RandomNumberGenerator.GetBytes(32))}";
         _ = await StoreAsync(Post("secret", $"{{\"secret\":\"{secret}\"}}"), cancellationToken);
         return secret;

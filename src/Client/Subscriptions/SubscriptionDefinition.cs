@@ -2,13 +2,15 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>Which changes a subscription delivers, and how. What is null gets the cluster's default.</summary>
+/// <summary>
+/// Defines which changes a subscription delivers, and how. Properties that are null get the cluster's defaults.
+/// </summary>
 public sealed record SubscriptionDefinition
 {
     /// <summary>The rows' table; null for <c>kv</c> and all tables with a leader.</summary>
     public string? Table { get; init; }
 
-    /// <summary>What the keys begin with.</summary>
+    /// <summary>The key prefix.</summary>
     public string? Prefix { get; init; }
 
     /// <summary>The kinds of changes; null for inserts, updates and deletes.</summary>
@@ -17,10 +19,10 @@ public sealed record SubscriptionDefinition
     /// <summary>Conditions on the row, as <c>status:eq:paid</c>. They need <see cref="Table"/>.</summary>
     public IReadOnlyList<string>? Where { get; init; }
 
-    /// <summary>Columns of which an update must change one. They need <see cref="Table"/>.</summary>
+    /// <summary>An update is delivered only if it changes one of these columns. Requires <see cref="Table"/>.</summary>
     public IReadOnlyList<string>? Changed { get; init; }
 
-    /// <summary>Which events wait for each other.</summary>
+    /// <summary>The ordering guarantee between events.</summary>
     public SubscriptionOrder? Order { get; init; }
 
     /// <summary>The column whose value orders the events, in place of the row's key.</summary>
@@ -33,7 +35,8 @@ public sealed record SubscriptionDefinition
     public long? From { get; init; }
 
     /// <summary>
-    /// The token that is to own it, which an administrator may state; null for its maker or its owner.
+    /// The token that owns the subscription, which an administrator may set. Null keeps the creator or the current
+    /// owner.
     /// </summary>
     public string? Owner { get; init; }
 
@@ -43,7 +46,7 @@ public sealed record SubscriptionDefinition
     /// <summary>How long a worker's claim lasts unless the worker extends it.</summary>
     public TimeSpan? ClaimFor { get; init; }
 
-    /// <summary>The pauses between the attempts of an event.</summary>
+    /// <summary>The delays between the delivery attempts of an event.</summary>
     public IReadOnlyList<TimeSpan>? Retries { get; init; }
 
     /// <summary>What happens after an event's last attempt.</summary>
@@ -60,52 +63,55 @@ public sealed record SubscriptionDefinition
 /// <param name="Url">Its address, which the nodes' option <c>--webhook-allow</c> must allow.</param>
 public sealed record Webhook(Uri Url)
 {
-    /// <summary>Headers of each request. Answers have null for each value, and null keeps the stored value.</summary>
+    /// <summary>
+    /// The headers to send with each request. Responses show null for each value, and sending null keeps the stored
+    /// value.
+    /// </summary>
     public IReadOnlyDictionary<string, string?>? Headers { get; init; }
 
-    /// <summary>The signing secret, <c>whsec_</c> and base64; null to keep the stored one or have one drawn.</summary>
+    /// <summary>The signing secret, <c>whsec_</c> and base64; null to keep the stored one or generate one.</summary>
     public string? Secret { get; init; }
 
     /// <summary>How long a request may take.</summary>
     public TimeSpan? Timeout { get; init; }
 
-    /// <summary>The most requests at once.</summary>
+    /// <summary>The maximum number of concurrent requests.</summary>
     public int? Concurrency { get; init; }
 
-    /// <summary>The most events in a request. Above 1, each request has a list of events.</summary>
+    /// <summary>The maximum number of events in a request. Above 1, each request contains a list of events.</summary>
     public int? Most { get; init; }
 
-    /// <summary>The address alone, so that no log gets the secret.</summary>
+    /// <summary>Returns only the address, so that the secret is never logged.</summary>
     public override string ToString() => Url.ToString();
 }
 
-/// <summary>Which events of a subscription wait for each other.</summary>
+/// <summary>The ordering guarantee of a subscription's events.</summary>
 public enum SubscriptionOrder
 {
-    /// <summary>Those of one key.</summary>
+    /// <summary>Events of the same key are delivered in order.</summary>
     Key,
 
-    /// <summary>All of them.</summary>
+    /// <summary>All events are delivered in order.</summary>
     Total,
 }
 
 /// <summary>Which changes of shared tables a subscription sees.</summary>
 public enum SubscriptionOrigin
 {
-    /// <summary>Those that began at its own site.</summary>
+    /// <summary>Only changes that originated at the local site.</summary>
     Own,
 
-    /// <summary>Those of all sites.</summary>
+    /// <summary>Changes from all sites.</summary>
     Any,
 }
 
 /// <summary>What happens after the last attempt of an event.</summary>
 public enum SubscriptionFailure
 {
-    /// <summary>It becomes a dead letter, and its key goes on.</summary>
+    /// <summary>The event becomes a dead letter, and delivery for its key continues.</summary>
     Dead,
 
-    /// <summary>Its key waits for an operator.</summary>
+    /// <summary>Delivery for the event's key stops until an operator intervenes.</summary>
     Stop,
 }
 

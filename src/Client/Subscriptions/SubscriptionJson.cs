@@ -38,7 +38,7 @@ internal sealed partial class SubscriptionJson : JsonSerializerContext
     };
 }
 
-/// <summary>An enum's value as a word in small letters.</summary>
+/// <summary>Serializes an enum value as a camel-case string.</summary>
 internal sealed class WireWord<T>() : JsonStringEnumConverter<T>(JsonNamingPolicy.CamelCase, allowIntegerValues: false)
     where T : struct, Enum;
 

@@ -11,11 +11,13 @@ public static class SubscriptionServices
 {
     /// <summary>Adds a hosted service that hands each event of a subscription to a handler.</summary>
     /// <typeparam name="T">The rows' type.</typeparam>
-    /// <typeparam name="THandler">The handler, which is added as a scoped service unless it is there.</typeparam>
+    /// <typeparam name="THandler">
+    /// The handler, which is registered as a scoped service unless it is already registered.
+    /// </typeparam>
     /// <param name="services">The services, with the client that <c>AddRaftCluster</c> adds.</param>
     /// <param name="subscription">The subscription's name.</param>
-    /// <param name="type">How rows are read, without reflection.</param>
-    /// <param name="options">How many events at once, and the subscription's definition.</param>
+    /// <param name="type">The JSON metadata for reading rows without reflection.</param>
+    /// <param name="options">The concurrency, and the subscription's definition.</param>
     public static IServiceCollection AddSubscriptionWorker<
         T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
         this IServiceCollection services,
@@ -38,10 +40,12 @@ public static class SubscriptionServices
 
     /// <summary>Adds such a service, which reads rows by reflection with the web's defaults for JSON.</summary>
     /// <typeparam name="T">The rows' type.</typeparam>
-    /// <typeparam name="THandler">The handler, which is added as a scoped service unless it is there.</typeparam>
+    /// <typeparam name="THandler">
+    /// The handler, which is registered as a scoped service unless it is already registered.
+    /// </typeparam>
     /// <param name="services">The services, with the client that <c>AddRaftCluster</c> adds.</param>
     /// <param name="subscription">The subscription's name.</param>
-    /// <param name="options">How many events at once, and the subscription's definition.</param>
+    /// <param name="options">The concurrency, and the subscription's definition.</param>
     [RequiresUnreferencedCode(SubscriptionClient.UsesReflection)]
     [RequiresDynamicCode(SubscriptionClient.UsesReflection)]
     public static IServiceCollection AddSubscriptionWorker<

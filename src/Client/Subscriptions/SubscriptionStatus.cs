@@ -5,7 +5,7 @@ namespace RaftCluster.Client;
 /// <summary>Whether a subscription delivers.</summary>
 public enum SubscriptionState
 {
-    /// <summary>It does.</summary>
+    /// <summary>The subscription is delivering events.</summary>
     Active,
 
     /// <summary>It waits to be resumed.</summary>
@@ -15,7 +15,7 @@ public enum SubscriptionState
     Lost,
 }
 
-/// <summary>How a subscription is doing, as the leader sees it.</summary>
+/// <summary>The status of a subscription, as the leader sees it.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Revision">The revision of its definition.</param>
 /// <param name="Definition">Its definition, without secrets.</param>
@@ -63,7 +63,7 @@ public sealed record SubscriptionStatus(
     /// <summary>Why the last failed attempt failed.</summary>
     public string? LastFailure { get; init; }
 
-    /// <summary>How attempts ended under the present leader.</summary>
+    /// <summary>The outcomes of delivery attempts under the current leader.</summary>
     public SubscriptionAttempts? Attempts { get; init; }
 
     /// <summary>The status as the node wrote it.</summary>
@@ -88,43 +88,43 @@ public sealed record HeldHistory(long From, double Seconds, double LimitSeconds)
 public sealed record MissedRevisions(long From, long To);
 
 /// <summary>How the attempts of a subscription's events ended.</summary>
-/// <param name="Delivered">With success.</param>
-/// <param name="Failed">With a failure.</param>
-/// <param name="Dead">With a dead letter.</param>
+/// <param name="Delivered">The number that succeeded.</param>
+/// <param name="Failed">The number that failed.</param>
+/// <param name="Dead">The number that produced a dead letter.</param>
 public sealed record SubscriptionAttempts(long Delivered, long Failed, long Dead);
 
 /// <summary>A subscription as it was stored.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Revision">The revision of its definition.</param>
 /// <param name="Definition">Its definition, with the defaults and without secrets.</param>
-/// <param name="Secret">A webhook's signing secret, if this call drew it. No later answer shows it.</param>
+/// <param name="Secret">A webhook's signing secret, if this call generated it. No later response includes it.</param>
 public sealed record DefinedSubscription(string Name, long Revision, SubscriptionDefinition Definition, string? Secret)
 {
     /// <summary>Whether this call made the subscription.</summary>
     [JsonIgnore]
     public bool IsNew { get; init; }
 
-    /// <summary>The answer as the node wrote it.</summary>
+    /// <summary>The response as the node wrote it.</summary>
     [JsonIgnore]
     public string Json { get; init; } = "";
 
-    /// <summary>The name alone, so that no log gets the secret.</summary>
+    /// <summary>Returns only the name, so that the secret is never logged.</summary>
     public override string ToString() => Name;
 }
 
 /// <summary>One change of one row, as a subscription delivers it.</summary>
-/// <param name="Id">The same at every attempt: drop repeats by it.</param>
+/// <param name="Id">The event's id. It is the same on every attempt, so use it to detect duplicates.</param>
 /// <param name="Revision">The change's revision.</param>
-/// <param name="At">When a leader took the change up.</param>
+/// <param name="At">When the leader accepted the change.</param>
 /// <param name="Attempt">Which attempt this is, from 1.</param>
 /// <param name="Change">What was done to the row.</param>
 public sealed record SubscriptionEvent(string Id, long Revision, DateTimeOffset At, int Attempt, Change Change);
 
 /// <summary>An event whose last attempt failed.</summary>
 /// <param name="Event">The event.</param>
-/// <param name="At">When the cluster gave up.</param>
+/// <param name="At">When the event became a dead letter.</param>
 /// <param name="Attempts">How many attempts failed.</param>
-/// <param name="Why">Why the last one did.</param>
+/// <param name="Why">Why the last attempt failed.</param>
 public sealed record DeadLetter(SubscriptionEvent Event, DateTimeOffset At, int Attempts, string? Why)
 {
     /// <summary>The dead letter as the node wrote it.</summary>

@@ -6,7 +6,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftCluster.Client;
 
-/// <summary>Runs a handler for each event while the host runs. No failure of either ends the host.</summary>
+/// <summary>
+/// Runs a handler for each event while the host runs. Neither a failing handler nor a cluster failure stops the host.
+/// </summary>
 internal sealed class SubscriptionWorker<T, THandler>(
     IServiceProvider services, string name, JsonTypeInfo<T> type, SubscriptionWorkerOptions options) : BackgroundService
     where THandler : class, ISubscriptionHandler<T>
@@ -52,7 +54,7 @@ internal sealed class SubscriptionWorker<T, THandler>(
     {
         var take = options.Take with
         {
-            // An outage is logged at once; this service waits for the cluster itself.
+            // Fail at once, so that an outage is logged. This service does its own retrying.
             Patience = TimeSpan.Zero,
             OnUnreadable = (taken, cause) =>
             {

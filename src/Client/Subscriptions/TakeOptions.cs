@@ -7,14 +7,14 @@ public sealed record TakeOptions
     public string? Worker { get; init; }
 
     /// <summary>
-    /// The most events that it takes at once, up to 1,000. A loop over single events takes only as many as it finishes
-    /// in about a second, so that other workers get their share of slow jobs.
+    /// The maximum number of events that it takes at once, up to 1,000. A loop over single events takes only as many as
+    /// it finishes in about a second, so that other workers get their share of slow jobs.
     /// </summary>
     public int Most { get; init; } = 100;
 
-    /// <summary>How long the loop waits for a cluster that is out of reach, before it ends with an exception.</summary>
+    /// <summary>How long the loop waits for an unreachable cluster before it throws.</summary>
     public TimeSpan Patience { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>Is told of each event whose row can't be read as the loop's type.</summary>
+    /// <summary>Called for each event whose row can't be deserialized as the loop's type.</summary>
     public Action<SubscriptionEvent, Exception>? OnUnreadable { get; init; }
 }

@@ -10,13 +10,16 @@ public class TakenEvent
 
     internal TakenEvent(Claim claim, SubscriptionEvent taken) => (_claim, _event) = (claim, taken);
 
-    /// <summary>The same at every attempt: drop repeats by it, or make it a write's idempotency key.</summary>
+    /// <summary>
+    /// The event's id. It is the same on every attempt, so use it to detect duplicates, or as a write's idempotency
+    /// key.
+    /// </summary>
     public string Id => _event.Id;
 
     /// <summary>The change's revision.</summary>
     public long Revision => _event.Revision;
 
-    /// <summary>When a leader took the change up.</summary>
+    /// <summary>When the leader accepted the change.</summary>
     public DateTimeOffset At => _event.At;
 
     /// <summary>Which attempt this is, from 1.</summary>
@@ -28,11 +31,11 @@ public class TakenEvent
     /// <summary>The row's key.</summary>
     public string Key => Change.Key;
 
-    /// <summary>Is cancelled when the claim has run out, so that another worker may have the event.</summary>
+    /// <summary>Cancelled when the claim has expired, so that another worker may have the event.</summary>
     public CancellationToken Lost => _claim.Lost;
 
-    /// <summary>Says that this attempt failed. The event comes again, or becomes a dead letter.</summary>
-    /// <param name="after">The pause before the next attempt; null for the one of the subscription's schedule.</param>
+    /// <summary>Marks this attempt as failed. The event is redelivered, or becomes a dead letter.</summary>
+    /// <param name="after">The delay before the next attempt; null uses the subscription's schedule.</param>
     /// <param name="why">The cause, which the status and the dead letter show.</param>
     public void Again(TimeSpan? after = null, string? why = null)
     {
@@ -41,8 +44,8 @@ public class TakenEvent
     }
 
     /// <summary>Settles the event as done now, and not with its batch. Call it before you leave the loop.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>Whether the cluster has confirmed that. If not, the event may come again.</returns>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>Whether the cluster confirmed it. If not, the event may be redelivered.</returns>
     public Task<bool> DoneAsync(CancellationToken cancellationToken = default)
     {
         _claim.Finish(Id);
@@ -66,6 +69,6 @@ public sealed class TakenEvent<T> : TakenEvent
     public T Value { get; }
 
     /// <summary>The row before the change, read at each call; the default for a new row.</summary>
-    /// <exception cref="System.Text.Json.JsonException">It is no such JSON.</exception>
+    /// <exception cref="System.Text.Json.JsonException">The value is not valid JSON for the type.</exception>
     public T? Before => Change.Before is { } row ? row.As(_type) : default;
 }

@@ -4,13 +4,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
-/// <summary>Asks for one worker's next claim until it gets one, also across elections.</summary>
+/// <summary>Long-polls for a worker's next claim until it gets one, retrying through elections and outages.</summary>
 internal sealed class Taker
 {
-    /// <summary>After so long a loop over single events gives the rest of its batch back to other workers.</summary>
+    /// <summary>After this time, a loop over single events releases the rest of its batch to other workers.</summary>
     internal static readonly TimeSpan LongestBatch = TimeSpan.FromSeconds(5);
 
-    /// <summary>Short, since a leader that hangs keeps the worker for as long.</summary>
+    /// <summary>The wait of one long poll. It is short because a hung leader blocks the worker for that long.</summary>
     private static readonly TimeSpan _wait = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _usualBatch = TimeSpan.FromSeconds(1);
@@ -48,7 +48,7 @@ internal sealed class Taker
         var target = string.Create(
             CultureInfo.InvariantCulture, $"{_path}/take?worker={_worker}&most={most}&wait={_wait.TotalSeconds}s");
 
-        // A claim whose answer was lost runs out by itself, so asking again loses nothing.
+        // A claim whose response was lost expires on its own, so a retry loses nothing.
         var call = SubscriptionCalls.Write("take", HttpMethod.Post, target) with
         {
             StatesWait = false,
@@ -76,7 +76,7 @@ internal sealed class Taker
         }
     }
 
-    /// <summary>Whether a failure says nothing about the request itself.</summary>
+    /// <summary>Whether a failure is caused by the cluster's state rather than by the request.</summary>
     internal static bool IsOutage(RaftClusterException failed) =>
         failed is ClusterUnavailableException or OutcomeUnknownException || failed.Retryable;
 

@@ -4,7 +4,8 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Reads and writes a definition's number of copies. Public for programs that generate their JSON code.
+/// Converts the replica count of a table definition to and from JSON. It is public for programs that use JSON source
+/// generation.
 /// </summary>
 public sealed class CopyCountConverter : JsonConverter<int?>
 {

@@ -1,13 +1,13 @@
 namespace RaftCluster.Client;
 
-/// <summary>What defining a table did.</summary>
+/// <summary>The result of defining a table.</summary>
 public abstract record DefineResult
 {
     private DefineResult()
     {
     }
 
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
     /// <summary>The table is defined.</summary>
@@ -21,7 +21,7 @@ public abstract record DefineResult
         /// </summary>
         public IReadOnlyList<string> Kept { get; init; } = [];
 
-        /// <summary>The node's warnings, for people: effects of the definition that you may not expect.</summary>
+        /// <summary>The node's warnings about effects of the definition that you may not expect.</summary>
         public IReadOnlyList<string> Warnings { get; init; } = [];
 
         /// <summary>Compares the outcome, without <see cref="Kept"/> and <see cref="Warnings"/>.</summary>

@@ -4,16 +4,17 @@ using System.Text.Json.Nodes;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// What a program's definition adds to a table that is there. Instances of a service start in any order, so one that was built earlier must
-/// not take back what a newer one has added: its columns, what they may hold, and what they default to. Nor does it take
-/// back what it does not mention: sharing, quotas, quorums, and whatever this client does not know.
+/// Merges a program's table definition into the existing one. Instances of a service start in any order, so an older
+/// build must not undo what a newer one added: columns, their allowed values and their defaults. The merge also
+/// preserves what the program does not mention: sharing, quotas, quorums, and properties that this client does not
+/// know.
 /// </summary>
 internal static class DefinitionMerge
 {
     private static readonly string[] _settings = ["maxRows", "maxBytes", "sites", "home"];
     private static readonly string[] _terms = ["n", "w", "r", "sloppy", "ttl"];
 
-    /// <summary>Reads a definition; null when it is none that can be merged: the node says what is wrong with it.</summary>
+    /// <summary>Parses a definition. Returns null if it can't be merged, so that the node reports the error.</summary>
     internal static JsonObject? Read(ReadOnlySpan<byte> definition)
     {
         try
@@ -27,9 +28,9 @@ internal static class DefinitionMerge
         }
     }
 
-    /// <summary>The table's definition together with what the wanted one adds.</summary>
-    /// <param name="found">The definition as it is.</param>
-    /// <param name="wanted">What a program defines at its start.</param>
+    /// <summary>Returns the existing definition plus what the requested one adds.</summary>
+    /// <param name="found">The existing definition.</param>
+    /// <param name="wanted">The definition that the program requests.</param>
     /// <param name="onlyAdds">Whether the table also keeps the settings for which the program has other values.</param>
     /// <returns>Null when nothing is missing.</returns>
     internal static JsonObject? Of(JsonObject found, JsonObject wanted, bool onlyAdds)
@@ -41,7 +42,7 @@ internal static class DefinitionMerge
         }
 
         var (there, stated) = (ColumnsOf(found) ?? [], ColumnsOf(wanted));
-        // Who does not know all columns was built before they came: where both state a value, the table's counts.
+        // A program that lacks some columns is an older build, so where both specify a value, the table's wins.
         var isOlder = there.Keys.Any(name => stated?.ContainsKey(name) != true);
         var merged = (JsonObject)before.DeepClone();
         foreach (var (name, value) in wanted)
@@ -54,7 +55,7 @@ internal static class DefinitionMerge
             }
         }
 
-        // Keys are given where a definition does not say so, and a table can't change that: the node refuses it.
+        // The key source defaults to "given". A table can't change it, so the node rejects a mismatch.
         merged["key"] = wanted["key"]?.DeepClone() ?? "given";
         before["key"] ??= "given";
         if (JsonNode.DeepEquals(merged, before))
@@ -72,7 +73,7 @@ internal static class DefinitionMerge
         return merged;
     }
 
-    /// <summary>The settings in which a table differs from the definition that a program has stated.</summary>
+    /// <summary>Returns the settings in which a table differs from the program's definition.</summary>
     internal static List<string> Kept(JsonObject table, JsonObject wanted)
     {
         var kept = _settings.Where(name => !JsonNode.DeepEquals(table[name], wanted[name])).ToList();
@@ -88,7 +89,7 @@ internal static class DefinitionMerge
         return kept;
     }
 
-    /// <summary>A member of the definition beside its columns.</summary>
+    /// <summary>Merges one property of the definition other than its columns.</summary>
     private static JsonNode Member(string name, JsonNode? found, JsonNode wanted, bool isOlder, bool onlyAdds) =>
         (name, found, wanted) switch
         {
@@ -130,7 +131,7 @@ internal static class DefinitionMerge
         return merged;
     }
 
-    /// <summary>A term of <c>leaderless</c> in one spelling, for comparisons; null for its default.</summary>
+    /// <summary>Normalizes a setting of <c>leaderless</c> for comparison; null for its default.</summary>
     private static JsonNode? TermOf(JsonObject terms, string name) => terms[name] switch
     {
         { } value when value.GetValueKind() is JsonValueKind.False => null,
@@ -178,7 +179,7 @@ internal static class DefinitionMerge
         return columns;
     }
 
-    /// <summary>A column that holds whatever either definition lets it hold.</summary>
+    /// <summary>Merges a column so that it accepts every value that either definition accepts.</summary>
     private static JsonObject Column(JsonObject found, JsonObject wanted, bool isOlder)
     {
         var merged = (JsonObject)found.DeepClone();
@@ -200,7 +201,7 @@ internal static class DefinitionMerge
         return merged;
     }
 
-    /// <summary>A definition's columns by their names, in their order; null when it has none, or other things than columns.</summary>
+    /// <summary>Returns a definition's columns by name, in order; null if it has none or they are malformed.</summary>
     private static OrderedDictionary<string, JsonObject>? ColumnsOf(JsonObject definition)
     {
         if (definition["columns"] is not JsonArray list)

@@ -4,17 +4,19 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// How a table works without a leader: any node reads and writes its rows through their copies, also while nobody
-/// leads. A request may ask for other numbers of copies.
+/// The settings of a table without a leader. Any node reads and writes its rows through a quorum of replicas, even
+/// while the cluster has no leader. A request may override the quorums.
 /// </summary>
 public sealed record LeaderlessOptions
 {
-    /// <summary>As <see cref="W"/> or <see cref="R"/>: every copy, also when they become more.</summary>
+    /// <summary>
+    /// A value for <see cref="W"/> or <see cref="R"/> that means all replicas, including those added later.
+    /// </summary>
     public const int All = -1;
 
     /// <summary>
-    /// How many members have each row. A number places a new table; with null every voter has all rows, and a placed
-    /// table keeps its number.
+    /// The replication factor. A number makes a new table a placed table. With null, every voter stores all rows, and
+    /// an existing placed table keeps its number.
     /// </summary>
     [JsonConverter(typeof(CopyCountConverter))]
     public int? N { get; init; }
@@ -25,39 +27,42 @@ public sealed record LeaderlessOptions
     public int? Partitions { get; init; }
 
     /// <summary>
-    /// How many disks must have a write before it is answered, or <see cref="All"/>; null for a majority.
+    /// The number of replicas that must have a write on disk before it is acknowledged, or <see cref="All"/>; null for
+    /// a majority.
     /// </summary>
     [JsonConverter(typeof(CopyCountConverter))]
     public int? W { get; init; }
 
-    /// <summary>How many copies must answer a read, or <see cref="All"/>; null for a majority.</summary>
+    /// <summary>
+    /// The number of replicas that must respond to a read, or <see cref="All"/>; null for a majority.
+    /// </summary>
     [JsonConverter(typeof(CopyCountConverter))]
     public int? R { get; init; }
 
-    /// <summary>Whether fewer are enough when the others are out of reach; null for no.</summary>
+    /// <summary>Whether fewer replicas suffice when the others are unreachable; null means no.</summary>
     public bool? Sloppy { get; init; }
 
-    /// <summary>How long a row lives whose writer states no time; null for ever.</summary>
+    /// <summary>The default time to live of a row; null for no expiry.</summary>
     [JsonPropertyName("ttl")]
     [JsonConverter(typeof(WireTime))]
     public TimeSpan? TimeToLive { get; init; }
 
     /// <summary>
-    /// The members that this client does not know; null for none. They go back to the node as they came.
+    /// JSON properties that this client does not recognize; null for none. They are sent back to the node unchanged.
     /// </summary>
     [JsonExtensionData]
     public IDictionary<string, JsonElement>? OtherMembers { get; set; }
 }
 
-/// <summary>What becomes of writes that did not know of each other, in a shared table or one without a leader.</summary>
+/// <summary>How concurrent writes to a row are resolved, in a shared table or a table without a leader.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<ConflictRule>))]
 public enum ConflictRule
 {
-    /// <summary>The latest wins, and the others are gone.</summary>
+    /// <summary>The latest write wins, and the others are discarded.</summary>
     [JsonStringEnumMemberName("newest")]
     Newest,
 
-    /// <summary>All stay until a write says that it replaces them. The newest is shown.</summary>
+    /// <summary>All versions are kept until a write replaces them explicitly. Reads return the newest.</summary>
     [JsonStringEnumMemberName("record")]
     Record,
 
@@ -74,43 +79,47 @@ public enum ConflictRule
     Merge,
 }
 
-/// <summary>What each node has of a table without a leader.</summary>
+/// <summary>The state of each replica of a table without a leader.</summary>
 /// <param name="Table">The table's name.</param>
-/// <param name="Copies">A copy for each node that holds one.</param>
+/// <param name="Copies">One entry for each node that has a replica.</param>
 public sealed record TableCopies(string Table, IReadOnlyList<TableCopy> Copies);
 
-/// <summary>A node's copy of a table without a leader.</summary>
+/// <summary>One node's replica of a table without a leader.</summary>
 /// <param name="Node">The node.</param>
-/// <param name="Answers">Whether it answered; nothing else is known of it otherwise.</param>
+/// <param name="Answers">Whether the node responded. If not, nothing else is known about its replica.</param>
 /// <param name="Rows">How many rows it has.</param>
-/// <param name="Deleted">How many it remembers as deleted or expired.</param>
-/// <param name="Complete">Whether it has all that it ever acknowledged: otherwise the other copies are filling it, and it answers no reads.</param>
-/// <param name="Waiting">How many rows the node that was asked keeps for it.</param>
-/// <param name="Hash">A hash over all its records: equal copies have the same.</param>
+/// <param name="Deleted">The number of tombstones of deleted or expired rows.</param>
+/// <param name="Complete">
+/// Whether the replica has everything it ever acknowledged. If not, the other replicas are filling it, and it serves no
+/// reads.
+/// </param>
+/// <param name="Waiting">The number of hinted rows that the responding node holds for this replica.</param>
+/// <param name="Hash">A hash of all records. Equal replicas have equal hashes.</param>
 public sealed record TableCopy(string Node, bool Answers, long? Rows = null, long? Deleted = null,
     bool? Complete = null, long Waiting = 0, string? Hash = null)
 {
     /// <summary>
-    /// In a placed table: its records of partitions that it does not hold, which it brings to their holders.
+    /// For a placed table: the number of hinted rows, which belong to other members' partitions and are being handed
+    /// off to them.
     /// </summary>
     public long? Strays { get; init; }
 }
 
-/// <summary>What came of comparing one node's copy of a table with the others.</summary>
+/// <summary>The result of comparing one node's replica of a table with the others.</summary>
 /// <param name="Table">The table's name.</param>
-/// <param name="Node">The node whose copy was compared.</param>
-/// <param name="Compared">What came of it, by the other node.</param>
+/// <param name="Node">The node whose replica was compared.</param>
+/// <param name="Compared">The result for each other node.</param>
 public sealed record ComparedCopies(string Table, string Node, IReadOnlyList<ComparedCopy> Compared);
 
-/// <summary>What came of comparing two copies.</summary>
+/// <summary>The result of comparing two replicas.</summary>
 /// <param name="Node">The other node.</param>
-/// <param name="Whole">Whether the comparison came to its end: the other may be down.</param>
+/// <param name="Whole">Whether the comparison finished. It may not have if the other node is down.</param>
 /// <param name="Rows">How many rows were compared.</param>
 /// <param name="Fetched">How many the first node lacked, or had older.</param>
 /// <param name="Sent">How many the other lacked, or had older.</param>
 public sealed record ComparedCopy(string Node, bool Whole, long Rows, long Fetched, long Sent);
 
-/// <summary>What becomes of a column that several wrote who did not know of each other.</summary>
+/// <summary>How concurrent writes to a column are merged.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<ColumnMerge>))]
 public enum ColumnMerge
 {
@@ -118,45 +127,47 @@ public enum ColumnMerge
     [JsonStringEnumMemberName("newest")]
     Newest,
 
-    /// <summary>It is a number, to which each adds its part.</summary>
+    /// <summary>A counter: the increments of all writers are added.</summary>
     [JsonStringEnumMemberName("sum")]
     Sum,
 
-    /// <summary>It is an array without order: an element stays unless somebody who had seen it removed it.</summary>
+    /// <summary>An unordered array. An element remains unless a writer that had seen it removed it.</summary>
     [JsonStringEnumMemberName("set")]
     Set,
 
-    /// <summary>It is an object: a member stays unless somebody who had seen it removed it, and its latest value wins.</summary>
+    /// <summary>
+    /// An object. A property remains unless a writer that had seen it removed it, and its latest value wins.
+    /// </summary>
     [JsonStringEnumMemberName("map")]
     Map,
 }
 
-/// <summary>A node's copy of all tables without a leader.</summary>
+/// <summary>The state of a node's replicas of all tables without a leader.</summary>
 /// <param name="Incomplete">How many of the tables the others have yet to fill.</param>
 /// <param name="CompareEveryMs">How often it compares them, in milliseconds.</param>
 /// <param name="Peers">The other voters.</param>
 public sealed record CopiesInfo(int Incomplete, double CompareEveryMs, IReadOnlyList<CopyPeerInfo> Peers)
 {
-    /// <summary>On the leader: how each placed table stands. It is null from older nodes.</summary>
+    /// <summary>On the leader: the status of each placed table. Null from older nodes.</summary>
     public IReadOnlyList<PlacedInfo>? Placed { get; init; }
 
     /// <summary>The files in its data folder with rows that it has set aside; null from older nodes.</summary>
     public IReadOnlyList<string>? LostFiles { get; init; }
 }
 
-/// <summary>How a placed table stands.</summary>
+/// <summary>The status of a placed table.</summary>
 /// <param name="Table">Its name.</param>
 /// <param name="Unsettled">The partitions that move, or wait to.</param>
-/// <param name="Paused">Whether no moves begin.</param>
-/// <param name="Warnings">What an operator should know, each with its cause.</param>
+/// <param name="Paused">Whether new partition moves are paused.</param>
+/// <param name="Warnings">Warnings for operators, each with its cause.</param>
 public sealed record PlacedInfo(string Table, int Unsettled, bool Paused, IReadOnlyList<string> Warnings)
 {
-    /// <summary>The partitions of which the leader hears no majority of the holders.</summary>
+    /// <summary>The number of partitions for which the leader can't reach a majority of the replicas.</summary>
     public int Unavailable { get; init; }
 }
 
-/// <summary>Another voter's copy, as a node sees it.</summary>
+/// <summary>Another voter's replica, as a node sees it.</summary>
 /// <param name="Node">The voter.</param>
-/// <param name="Hints">How many rows wait for it.</param>
-/// <param name="ComparedAgoMs">The time since the last whole comparison with it, in milliseconds.</param>
+/// <param name="Hints">The number of hinted rows waiting for that voter.</param>
+/// <param name="ComparedAgoMs">The time since the last complete comparison with it, in milliseconds.</param>
 public sealed record CopyPeerInfo(string Node, long Hints, double ComparedAgoMs);

@@ -4,14 +4,18 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>Patches (RFC 7396) for rows that are known as a type: what the type has no member for stays as it is.</summary>
+/// <summary>
+/// Builds JSON merge patches (RFC 7396) from typed rows, so that columns the type lacks stay unchanged.
+/// </summary>
 internal static class MergePatch
 {
-    /// <summary>What turns one value into another: nothing is said of what they have in common.</summary>
+    /// <summary>Returns the patch that turns one value into another, omitting what is unchanged.</summary>
     internal static byte[] Between<T>(T before, T after, JsonTypeInfo<T> type) =>
         Bytes(Between(Object(before, type), Object(after, type)));
 
-    /// <summary>All that a value has, also what its type leaves out of JSON, as null often is.</summary>
+    /// <summary>
+    /// Returns a patch with every property of a value, including those that serialization omits, such as nulls.
+    /// </summary>
     internal static byte[] Whole<T>(T value, JsonTypeInfo<T> type)
     {
         var patch = Object(value, type);
@@ -41,7 +45,7 @@ internal static class MergePatch
         {
             if (!before.TryGetPropertyValue(name, out var old) || !JsonNode.DeepEquals(old, value))
             {
-                // An object is merged into the one that is there: what it lost has to be named.
+                // A patch merges into the existing object, so removed properties must be named.
                 patch[name] = (old, value) is (JsonObject was, JsonObject wanted) ? Between(was, wanted) : value?.DeepClone();
             }
         }

@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace RaftCluster.Client;
 
-/// <summary>How many copies of a table without a leader a request must reach: a number, <see cref="Majority"/> or <see cref="All"/>.</summary>
+/// <summary>
+/// How many replicas of a table without a leader a request must reach: a number, <see cref="Majority"/> or
+/// <see cref="All"/>.
+/// </summary>
 public readonly record struct Quorum
 {
     private readonly string? _text;
@@ -18,7 +21,7 @@ public readonly record struct Quorum
     /// <inheritdoc cref="FromInt32"/>
     public static implicit operator Quorum(int copies) => FromInt32(copies);
 
-    /// <summary>A number of copies.</summary>
+    /// <summary>Creates a quorum of a fixed number of replicas.</summary>
     /// <exception cref="ArgumentOutOfRangeException">It is below 1.</exception>
     public static Quorum FromInt32(int copies)
     {
@@ -26,16 +29,16 @@ public readonly record struct Quorum
         return new Quorum(copies.ToString(CultureInfo.InvariantCulture));
     }
 
-    /// <summary>The quorum as a request states it.</summary>
+    /// <summary>Returns the quorum as it is written in a request.</summary>
     public override string ToString() => _text ?? "majority";
 }
 
-/// <summary>How many disks had a write of a table without a leader when it was answered.</summary>
-/// <param name="Having">The disks that had it.</param>
-/// <param name="Total">All copies.</param>
+/// <summary>How many replicas of a table without a leader had a write on disk when it was acknowledged.</summary>
+/// <param name="Having">The number of replicas that had the write.</param>
+/// <param name="Total">The total number of replicas.</param>
 public readonly record struct CopyCount(int Having, int Total)
 {
-    /// <summary>How many of the disks that had it are stand-ins for absent holders, in a placed table.</summary>
+    /// <summary>For a placed table: how many of them are stand-ins for unreachable replicas.</summary>
     public int StandIns { get; init; }
 
     /// <summary>The count as <c>Raft-Copies</c> has it, as 2/3.</summary>

@@ -3,7 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>A change of one column of a merged row without a leader. Changes of several writers all count.</summary>
+/// <summary>
+/// A change to one column of a row in a merged table without a leader. Concurrent changes by several writers all take
+/// effect.
+/// </summary>
 public sealed class RowChange
 {
     private readonly string _operation;

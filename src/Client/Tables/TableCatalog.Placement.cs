@@ -6,18 +6,18 @@ namespace RaftCluster.Client;
 /// <content>Where the rows of placed tables are.</content>
 public partial class TableCatalog
 {
-    /// <summary>Tells where the partitions of a placed table are, and whether any move.</summary>
+    /// <summary>Returns where the partitions of a placed table are stored, and whether any are moving.</summary>
     /// <param name="name">The table's name.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it is not placed.</exception>
     public virtual Task<TablePlacement> GetPlacementAsync(string name, CancellationToken cancellation = default) =>
         AskAsync(
             "table.placement", $"{KeyPath.Encode(name)}/placement", ClientJson.Default.TablePlacement, cancellation);
 
-    /// <summary>Tells which members hold a key of a placed table.</summary>
+    /// <summary>Returns the members that store a key of a placed table.</summary>
     /// <param name="name">The table's name.</param>
     /// <param name="key">The key, whether it has a row or not.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it is not placed.</exception>
     public virtual Task<RowHolders> GetHoldersAsync(
         string name, string key, CancellationToken cancellation = default) =>
@@ -25,20 +25,20 @@ public partial class TableCatalog
         "table.holders", $"{KeyPath.Encode(name)}/holders/{KeyPath.Encode(key)}", ClientJson.Default.RowHolders,
         cancellation);
 
-    /// <summary>Stops new moves of partitions from beginning, in all placed tables.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Pauses new partition moves in all placed tables.</summary>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task PauseMovesAsync(CancellationToken cancellation = default) =>
         PutMovesAsync("""{"paused":true}"""u8.ToArray(), cancellation);
 
     /// <summary>Lets partitions move again, also after a recovery.</summary>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task ResumeMovesAsync(CancellationToken cancellation = default) =>
         PutMovesAsync("""{"paused":false}"""u8.ToArray(), cancellation);
 
     /// <summary>Merges rows of a backup into the placed tables that wait for them. It can be repeated.</summary>
-    /// <param name="rows">Whole rows, as <c>raftcluster-node backup rows</c> prints them.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <returns>How many of them were of such tables.</returns>
+    /// <param name="rows">Complete rows, as <c>raftcluster-node backup rows</c> prints them.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The number of rows that belonged to such tables.</returns>
     public virtual async Task<int> LoadRowsAsync(byte[] rows, CancellationToken cancellation = default)
     {
         var call = new Call(HttpMethod.Post, "/v1/placement/rows")

@@ -5,39 +5,43 @@ using System.Text.Json.Nodes;
 
 namespace RaftCluster.Client;
 
-/// <summary>The tables of the cluster: <c>/v1/tables</c>.</summary>
+/// <summary>Creates, changes, lists and drops tables (<c>/v1/tables</c>).</summary>
 public partial class TableCatalog
 {
     private const string Path = "/v1/tables";
 
-    /// <summary>So many others may define the table meanwhile.</summary>
+    /// <summary>The maximum number of attempts when other clients change the definition concurrently.</summary>
     private const int MostTries = 20;
 
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected TableCatalog() => (_dispatcher, _requests) = (null!, null!);
 
     internal TableCatalog(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
 
     /// <summary>
-    /// Makes a table, or adds to its definition what it lacks of this one. A service calls it at its start: instances of several versions may
-    /// start in any order, and none takes away a column, or what a column may hold, that another has added.
+    /// Creates a table, or adds what its definition lacks. Call it when a service starts: instances of different
+    /// versions may start in any order, and none removes a column, or narrows one, that another has added.
     /// </summary>
     /// <remarks>
-    /// The quotas and the terms of <see cref="TableDefinition.Leaderless"/> that the definition states are applied.
-    /// A table that is there keeps the others, its homes and its sites: <see cref="DefineResult.Defined.Kept"/> names
-    /// them. <see cref="EnsureAsync"/> never overrules an operator's setting.
-    /// A definition that was read from the cluster, and one that is written on <see cref="Precondition.AtRevision"/>,
-    /// take the place of the one that is there, as by <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/>. Of <c>kv</c>
-    /// <see cref="TableDefinition.MaxRows"/> and <see cref="TableDefinition.MaxBytes"/> can be defined, and nothing else.
+    /// The quotas and <see cref="TableDefinition.Leaderless"/> settings that the definition specifies are applied. An
+    /// existing table keeps its other settings, its homes and its sites, which <see cref="DefineResult.Defined.Kept"/>
+    /// lists. Use <see cref="EnsureAsync"/> to never override an operator's setting. A definition that was read from
+    /// the cluster, or one written with <see cref="Precondition.AtRevision"/>, replaces the existing one, as
+    /// <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/> does. For <c>kv</c>, only
+    /// <see cref="TableDefinition.MaxRows"/> and <see cref="TableDefinition.MaxBytes"/> can be defined.
     /// </remarks>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its columns and keys.</param>
-    /// <param name="options">On which condition on the definition: <see cref="Precondition.Absent"/> only makes it.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException"><c>table-conflict</c>: rows that are there would not fit; the column is named.</exception>
+    /// <param name="options">
+    /// The precondition on the current definition. <see cref="Precondition.Absent"/> only creates the table.
+    /// </param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// <c>table-conflict</c>: existing rows would not fit the definition. The message names the column.
+    /// </exception>
     /// <example>
     /// <code>
     /// await client.Tables.DefineAsync("users", new TableDefinition
@@ -61,24 +65,25 @@ public partial class TableCatalog
             : ReplaceAsync(name, definition, options, cancellation);
     }
 
-    /// <summary>As the other, with the definition as the node reads it.</summary>
+    /// <summary>Like the other overload, with the definition as raw JSON.</summary>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its definition: JSON.</param>
-    /// <param name="options">On which condition on the definition.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The precondition on the current definition.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DefineResult> DefineAsync(
         string name, ReadOnlyMemory<byte> definition, WriteOptions? options = null, CancellationToken cancellation = default) =>
         MergeAsync(name, definition, options, onlyAdds: false, cancellation);
 
     /// <summary>
-    /// Makes a table, or adds the columns, sites and quotas that it lacks. A table that is there keeps all of
-    /// <see cref="TableDefinition.Leaderless"/>, and a quota may rise but never falls. So the definition has the first
-    /// values, and an operator may change them. <see cref="DefineResult.Defined.Kept"/> names those that differ.
+    /// Creates a table, or adds the columns, sites and quotas that it lacks. An existing table keeps all its
+    /// <see cref="TableDefinition.Leaderless"/> settings, and a quota may be raised but never lowered. So the
+    /// definition supplies initial values, which an operator may change. <see cref="DefineResult.Defined.Kept"/> lists
+    /// those that differ.
     /// </summary>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its columns and keys.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException"><c>table-conflict</c>: rows that are there would not fit.</exception>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException"><c>table-conflict</c>: existing rows would not fit.</exception>
     public virtual Task<DefineResult> EnsureAsync(
         string name, TableDefinition definition, CancellationToken cancellation = default)
     {
@@ -87,14 +92,16 @@ public partial class TableCatalog
     }
 
     /// <summary>
-    /// Makes a table, or defines it anew as stated: columns that the definition lacks go, with their values, whoever added them. Rows that are
-    /// there stay readable, or the change is refused.
+    /// Creates a table, or replaces its definition exactly. Columns that the definition lacks are dropped with their
+    /// values. The change is rejected unless existing rows remain readable.
     /// </summary>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its columns and keys.</param>
-    /// <param name="options">On which condition on the definition.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException"><c>table-conflict</c>: rows that are there would not fit; the column is named.</exception>
+    /// <param name="options">The precondition on the current definition.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// <c>table-conflict</c>: existing rows would not fit the definition. The message names the column.
+    /// </exception>
     public virtual Task<DefineResult> ReplaceAsync(
         string name, TableDefinition definition, WriteOptions? options = null, CancellationToken cancellation = default)
     {
@@ -102,16 +109,16 @@ public partial class TableCatalog
         return ReplaceAsync(name, Json(definition), options, cancellation);
     }
 
-    /// <summary>As the other, with the definition as the node reads it.</summary>
+    /// <summary>Like the other overload, with the definition as raw JSON.</summary>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its definition: JSON.</param>
-    /// <param name="options">On which condition on the definition.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The precondition on the current definition.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DefineResult> ReplaceAsync(
         string name, ReadOnlyMemory<byte> definition, WriteOptions? options = null, CancellationToken cancellation = default) =>
         ReplaceAsync(name, definition, options, "", cancellation);
 
-    /// <summary>As the others; with <paramref name="force"/> rows are taken from a cluster that is lost.</summary>
+    /// <summary>Replaces a definition. With <paramref name="force"/>, it takes rows over from a lost site.</summary>
     internal Task<DefineResult> ReplaceAsync(string name, TableDefinition definition, WriteOptions options, bool force, CancellationToken cancellation) =>
         ReplaceAsync(name, Json(definition), options, force ? "?force=true" : "", cancellation);
 
@@ -138,10 +145,10 @@ public partial class TableCatalog
             };
     }
 
-    /// <summary>A table's definition; null when there is no such table.</summary>
+    /// <summary>Returns a table's definition, or null if the table does not exist.</summary>
     /// <param name="name">The table's name.</param>
-    /// <param name="options">How fresh.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The consistency of the read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<TableDefinition?> GetAsync(
         string name, ReadOptions? options = null, CancellationToken cancellation = default)
     {
@@ -156,9 +163,9 @@ public partial class TableCatalog
         return definition with { Name = definition.Name ?? name, Revision = definition.Revision ?? answer.Headers.ETag };
     }
 
-    /// <summary>All tables, <c>kv</c> among them.</summary>
-    /// <param name="options">How fresh.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Lists all tables, including <c>kv</c>.</summary>
+    /// <param name="options">The consistency of the read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<IReadOnlyList<TableDefinition>> ListAsync(
         ReadOptions? options = null, CancellationToken cancellation = default)
     {
@@ -166,9 +173,9 @@ public partial class TableCatalog
         return Requests.Body(answer, ClientJson.Default.TablesBody).Items ?? throw Requests.Malformed("a list of tables");
     }
 
-    /// <summary>What each node has of a table without a leader.</summary>
+    /// <summary>Returns the state of each replica of a table without a leader.</summary>
     /// <param name="name">The table's name.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it has a leader.</exception>
     public async Task<TableCopies> GetCopiesAsync(string name, CancellationToken cancellation = default)
     {
@@ -179,15 +186,17 @@ public partial class TableCatalog
             : Requests.Body(answer, ClientJson.Default.TableCopies);
     }
 
-    /// <summary>Compares one node's copy of a table without a leader with the others, and has each get what it lacks.</summary>
+    /// <summary>
+    /// Compares one node's replica of a table without a leader with the others, and repairs the differences.
+    /// </summary>
     /// <param name="name">The table's name.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it has a leader.</exception>
     public Task<ComparedCopies> CompareAsync(string name, CancellationToken cancellation = default) => CompareAsync(name, "", cancellation);
 
     /// <summary>
-    /// Makes the copies that answer equal, and declares them complete. This is for a table that answers no reads because a majority of its
-    /// disks were lost: writes that only those had are gone.
+    /// Synchronizes the reachable replicas and declares them complete. Use this when a table serves no reads because a
+    /// majority of its disks were lost. Writes that only those disks had are gone.
     /// </summary>
     /// <inheritdoc cref="CompareAsync(string, CancellationToken)"/>
     public Task<ComparedCopies> AcceptLossAsync(string name, CancellationToken cancellation = default) => CompareAsync(name, "?accept-loss=true", cancellation);
@@ -203,8 +212,8 @@ public partial class TableCatalog
 
     /// <summary>Drops a table with all its rows, in one transaction.</summary>
     /// <param name="name">The table's name.</param>
-    /// <param name="options">On which condition on the definition.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The precondition on the current definition.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<DeleteResult> DropAsync(
         string name, WriteOptions? options = null, CancellationToken cancellation = default)
     {
@@ -226,7 +235,9 @@ public partial class TableCatalog
         return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed };
     }
 
-    /// <summary>Reads the definition, and writes it with what is missing if it is still what was read; otherwise once more.</summary>
+    /// <summary>
+    /// Reads the definition, merges in what is missing, and writes it back if it is unchanged. Otherwise retries.
+    /// </summary>
     private async Task<DefineResult> MergeAsync(
         string name, ReadOnlyMemory<byte> definition, WriteOptions? options, bool onlyAdds, CancellationToken cancellation)
     {
@@ -238,7 +249,8 @@ public partial class TableCatalog
         }
 
         var read = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
-        // What is written depends on what is there, so no key of the caller's stands for it. Doing it again is safe without one.
+        // The request depends on the current definition, so the caller's idempotency key can't identify it. The merge
+        // is idempotent anyway.
         var unchanged = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
         for (var tries = 1; ; tries++)
         {
@@ -278,7 +290,10 @@ public partial class TableCatalog
         }
     }
 
-    /// <summary>What a node says of a table beside its definition is no part of one; given keys are what it takes unsaid, and for kv must be.</summary>
+    /// <summary>
+    /// Serializes a definition without the status that a node reports. The default key source is omitted, which kv
+    /// requires.
+    /// </summary>
     private static byte[] Json(TableDefinition definition) => JsonSerializer.SerializeToUtf8Bytes(
         definition with { Name = null, Revision = null, Rows = null, Bytes = null, Key = definition.Key is KeySource.Given ? null : definition.Key },
         ClientJson.Default.TableDefinition);

@@ -1,11 +1,11 @@
 namespace RaftCluster.Client;
 
-/// <summary>The rows of one table, as the JSON objects they are: <c>/v1/tables/{name}/rows</c>.</summary>
+/// <summary>Reads and writes the rows of one table as raw JSON objects (<c>/v1/tables/{name}/rows</c>).</summary>
 public class TableClient
 {
     private readonly RowCalls _rows;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected TableClient() => (Name, _rows) = (null!, null!);
 
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
@@ -18,55 +18,60 @@ public class TableClient
     public virtual string Name { get; }
 
     /// <summary>Reads one row.</summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<GetResult> GetAsync(
         string key, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _rows.GetAsync(key, options, cancellation);
 
-    /// <summary>Writes one row, whole.</summary>
-    /// <param name="key">Its key.</param>
+    /// <summary>Writes a complete row.</summary>
+    /// <param name="key">The row's key.</param>
     /// <param name="json">A JSON object of the table's columns.</param>
-    /// <param name="options">On which condition, how durable, and for how long.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The precondition, durability and expiry.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<PutResult> PutAsync(
         string key, ReadOnlyMemory<byte> json, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _rows.PutAsync(key, json, AsJson(options), cancellation);
 
     /// <summary>
-    /// Reads a row, changes it, and writes it unless somebody else did meanwhile; otherwise begins again. The row keeps
-    /// its lease, unless the options state another. A table without a leader refuses this.
+    /// Reads a row, changes it and writes it back, retrying if another client changed it in the meantime. The row keeps
+    /// its lease, unless the options specify another. A table without a leader rejects this.
     /// </summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="change">Makes the new value of the old one, which is null without a row. It may run often.</param>
-    /// <param name="options">Behind which fences, and for how long; no precondition and no idempotency key.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="change">
+    /// Computes the new value from the current one, which is null if the row is absent. It may be called several times.
+    /// </param>
+    /// <param name="options">The fences and the expiry. A precondition or an idempotency key is not allowed.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
     public virtual Task<Row> UpdateAsync(
         string key, Func<Row?, ReadOnlyMemory<byte>> change, WriteOptions? options = null,
         CancellationToken cancellationToken = default) =>
         RowUpdate.RunAsync(GetAsync, PutAsync, key, change, options, cancellationToken);
 
-    /// <summary>Changes some columns of a row (RFC 7396): members replace, null takes away, what is not named stays.</summary>
-    /// <param name="key">Its key.</param>
+    /// <summary>
+    /// Changes some columns of a row with a JSON merge patch (RFC 7396): a value replaces, null removes, and columns
+    /// that are not named stay.
+    /// </summary>
+    /// <param name="key">The row's key.</param>
     /// <param name="patch">A JSON object.</param>
-    /// <param name="options">On which condition, and how durable.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The precondition and the durability.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
     public virtual Task<PutResult> PatchAsync(
         string key, ReadOnlyMemory<byte> patch, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _rows.PatchAsync(key, patch, options, cancellation);
 
     /// <summary>
-    /// Adds to sums and changes sets of a merged row without a leader, all together. Changes that add make a missing
-    /// row of its defaults. Nothing counts twice: if an answer is lost, the call ends with
+    /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing
+    /// row from its defaults. No change is counted twice: if a response is lost, the call throws
     /// <see cref="OutcomeUnknownException"/>.
     /// </summary>
-    /// <param name="key">Its key.</param>
+    /// <param name="key">The row's key.</param>
     /// <param name="changes">The changes.</param>
-    /// <param name="options">How many copies, and for how long; without a time the row keeps its expiry.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The quorum and the expiry. Without a time to live, the row keeps its expiry.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row, and none can be made.</returns>
     public virtual Task<PutResult> ChangeAsync(
         string key, IEnumerable<RowChange> changes, WriteOptions? options = null,
@@ -78,14 +83,15 @@ public class TableClient
     }
 
     /// <summary>
-    /// Moves the expiry of a row without a leader. It writes no value, so it brings back none that was removed or
-    /// replaced.
+    /// Changes the expiry of a row in a table without a leader. It writes no value, so it can't resurrect one that was
+    /// deleted or replaced.
     /// </summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="timeToLive">How long it lives from now on: <see cref="Timeout.InfiniteTimeSpan"/> for ever, null as
-    /// its table says.</param>
-    /// <param name="options">How many copies.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="timeToLive">
+    /// The new time to live: <see cref="Timeout.InfiniteTimeSpan"/> for no expiry, or null for the table's default.
+    /// </param>
+    /// <param name="options">The quorum.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row, or no longer.</returns>
     public virtual Task<PutResult> TouchAsync(
         string key, TimeSpan? timeToLive = null, WriteOptions? options = null,
@@ -93,49 +99,49 @@ public class TableClient
         _rows.PatchAsync(key, default,
             (options ?? WriteOptions.Default) with { TimeToLive = timeToLive ?? options?.TimeToLive }, cancellation);
 
-    /// <summary>Writes a new row under a key that the cluster makes.</summary>
+    /// <summary>Inserts a row under a key that the cluster generates.</summary>
     /// <param name="json">A JSON object of the table's columns.</param>
-    /// <param name="options">How durable, and behind which fences.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="options">The durability and the fences.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<InsertResult> InsertAsync(
         ReadOnlyMemory<byte> json, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _rows.InsertAsync(json, AsJson(options), cancellation);
 
     /// <summary>Removes one row.</summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="options">On which condition, and how durable.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The precondition and the durability.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeleteAsync(
         string key, WriteOptions? options = null, CancellationToken cancellation = default) =>
         _rows.DeleteAsync(key, options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
-    /// <param name="query">Which rows.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="query">The rows to select.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual IAsyncEnumerable<Row> ListAsync(
         RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _rows.ListAsync(query, options, cancellation);
 
-    /// <summary>One page of a listing.</summary>
-    /// <param name="query">Which rows: the same for all pages.</param>
-    /// <param name="after">The page before's <see cref="RangePage.Next"/>; null for the first.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Returns one page of a listing.</summary>
+    /// <param name="query">The rows to select. Must be the same for all pages.</param>
+    /// <param name="after">The previous page's <see cref="RangePage.Next"/>; null for the first page.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<RangePage> ListPageAsync(
         RangeQuery query, string? after = null, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _rows.ListPageAsync(query, after, options, cancellation);
 
-    /// <summary>How many rows a listing would show.</summary>
-    /// <param name="query">Which rows.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Counts the rows that match a query.</summary>
+    /// <param name="query">The rows to select.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<long> CountAsync(
         RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
         _rows.CountAsync(query, options, cancellation);
 
-    /// <summary>A row of this table, as a transaction names it.</summary>
-    /// <param name="key">Its key.</param>
+    /// <summary>Returns the address of a row of this table, for use in a transaction.</summary>
+    /// <param name="key">The row's key.</param>
     public virtual RowAddress this[string key] => RowAddress.In(Name, key);
 
     private static WriteOptions AsJson(WriteOptions? options) =>

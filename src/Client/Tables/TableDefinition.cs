@@ -4,56 +4,62 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>What the rows of a table are made of.</summary>
+/// <summary>The definition of a table: its columns, keys, quotas and replication.</summary>
 public sealed record TableDefinition : IJsonOnDeserialized
 {
-    /// <summary>What a node says of a table beside its definition.</summary>
+    /// <summary>The status properties that a node reports along with a definition.</summary>
     internal static readonly string[] ReportedMembers = ["builtIn", "rows", "bytes", "revision", "created", "version"];
 
-    /// <summary>Its name: a letter or <c>_</c>, then up to 127 letters, digits, and <c>_ . -</c>. Null on the way to the node, whose path names it.</summary>
+    /// <summary>
+    /// Its name: a letter or <c>_</c>, then up to 127 letters, digits, and <c>_ . -</c>. Not sent to the node, because
+    /// the request's path names the table.
+    /// </summary>
     public string? Name { get; init; }
 
     /// <summary>Its columns; null for a table whose rows are any JSON objects.</summary>
     public ImmutableArray<Column>? Columns { get; init; }
 
-    /// <summary>Who makes the keys of its rows; null for the node's default, <see cref="KeySource.Given"/>.</summary>
+    /// <summary>The source of the rows' keys; null for the node's default, <see cref="KeySource.Given"/>.</summary>
     public KeySource? Key { get; init; }
 
     /// <summary>How long the history of its rows is kept, as the node writes it; null for the cluster's own setting.</summary>
     public string? History { get; init; }
 
-    /// <summary>The most rows it may hold; null for any number.</summary>
+    /// <summary>The maximum number of rows; null for no limit.</summary>
     public long? MaxRows { get; init; }
 
-    /// <summary>The most bytes that the keys and values of its rows may take; null for any.</summary>
+    /// <summary>The maximum total size of keys and values, in bytes; null for no limit.</summary>
     public long? MaxBytes { get; init; }
 
     /// <summary>How it works without a leader; null for a table whose rows the leader writes.</summary>
     public LeaderlessOptions? Leaderless { get; init; }
 
-    /// <summary>The clusters that share it, by their names among sites; null for a table of this cluster alone.</summary>
+    /// <summary>The names of the sites that share the table; null if it is not shared.</summary>
     public IReadOnlyList<string>? Sites { get; init; }
 
-    /// <summary>What becomes of writes that did not know of each other, in a table without a leader or a shared one; null for <see cref="ConflictRule.Newest"/>.</summary>
+    /// <summary>
+    /// How concurrent writes are resolved, in a table without a leader or a shared one; null for
+    /// <see cref="ConflictRule.Newest"/>.
+    /// </summary>
     public ConflictRule? Conflicts { get; init; }
 
     /// <summary>
-    /// With <see cref="ConflictRule.Home"/>: which cluster writes the rows, by how their keys begin. The longest beginning counts; the empty one is
-    /// for all other keys.
+    /// With <see cref="ConflictRule.Home"/>: the home site for each key prefix. The longest matching prefix wins, and
+    /// the empty prefix covers all other keys.
     /// </summary>
     public IReadOnlyDictionary<string, string>? Home { get; init; }
 
-    /// <summary>How many rows it holds; null where the node does not say. Null on the way to the node.</summary>
+    /// <summary>The number of rows; null if not reported. Not sent to the node.</summary>
     public long? Rows { get; init; }
 
-    /// <summary>How many bytes their keys and values take; null where the node does not say. Null on the way to the node.</summary>
+    /// <summary>The total size of keys and values, in bytes; null if not reported. Not sent to the node.</summary>
     public long? Bytes { get; init; }
 
-    /// <summary>The revision of the definition's last change: its ETag. Null on the way to the node.</summary>
+    /// <summary>The revision of the definition's last change: its ETag. Not sent to the node.</summary>
     public long? Revision { get; init; }
 
     /// <summary>
-    /// The members that this client does not know; null for none. They go back to the node as they came.
+    /// JSON properties that this client does not recognize; null for none. They are sent back to the node unchanged.
     /// </summary>
     [JsonExtensionData]
     public IDictionary<string, JsonElement>? OtherMembers { get; set; }
@@ -121,8 +127,8 @@ public sealed record Column(string Name, ColumnType Type)
     public bool Nullable { get; init; }
 
     /// <summary>
-    /// What a row gets that leaves it out: a constant, or <c>"now"</c> (the time, RFC 3339) or <c>"uuid"</c>, which the leader
-    /// resolves before it is logged. Null for none.
+    /// The value for a row that omits the column: a constant, or <c>"now"</c> (the time, RFC 3339) or <c>"uuid"</c>,
+    /// which the leader resolves before it is logged. Null for none.
     /// </summary>
     public JsonElement? Default { get; init; }
 
@@ -130,20 +136,20 @@ public sealed record Column(string Name, ColumnType Type)
     public ColumnMerge? Merge { get; init; }
 
     /// <summary>
-    /// The members that this client does not know; null for none. They go back to the node as they came.
+    /// JSON properties that this client does not recognize; null for none. They are sent back to the node unchanged.
     /// </summary>
     [JsonExtensionData]
     public IDictionary<string, JsonElement>? OtherMembers { get; set; }
 
-    /// <summary>With this default.</summary>
-    /// <param name="json">It, as JSON: <c>0</c>, <c>"now"</c>.</param>
-    /// <exception cref="JsonException">It is no JSON.</exception>
+    /// <summary>Returns a copy of the column with a default value.</summary>
+    /// <param name="json">The default as JSON, such as <c>0</c> or <c>"now"</c>.</param>
+    /// <exception cref="JsonException">The text is not valid JSON.</exception>
     public Column WithDefault(string json)
     {
         using var parsed = JsonDocument.Parse(json);
         return this with { Default = parsed.RootElement.Clone() };
     }
 
-    /// <summary>That may be null, or left out.</summary>
+    /// <summary>Returns a copy of the column that may be null or omitted.</summary>
     public Column OrNull() => this with { Nullable = true };
 }

@@ -2,15 +2,17 @@ namespace RaftCluster.Client;
 
 /// <summary>Where the partitions of a placed table are.</summary>
 /// <param name="Table">The table's name.</param>
-/// <param name="N">How many copies a row should have.</param>
+/// <param name="N">The replication factor.</param>
 /// <param name="Partitions">How many partitions it has.</param>
 /// <param name="Settled">Whether nothing moves, and nothing is left to move.</param>
 /// <param name="Moving">The partitions that move now.</param>
 /// <param name="Waiting">The partitions that should move, and have not begun to.</param>
-/// <param name="Degraded">The partitions with a holder whose disk is lost or whose member is removed.</param>
-/// <param name="Paused">Whether no moves begin.</param>
-/// <param name="Members">Each member's part.</param>
-/// <param name="Warnings">What an operator should know, each with its cause.</param>
+/// <param name="Degraded">
+/// The number of partitions with a replica whose disk is lost or whose member was removed.
+/// </param>
+/// <param name="Paused">Whether new partition moves are paused.</param>
+/// <param name="Members">Each member's share.</param>
+/// <param name="Warnings">Warnings for operators, each with its cause.</param>
 public sealed record TablePlacement(
     string Table, int N, int Partitions, bool Settled, int Moving, int Waiting, int Degraded, bool Paused,
     IReadOnlyList<MemberShare> Members, IReadOnlyList<string> Warnings)
@@ -29,10 +31,12 @@ public sealed record MemberShare(string Node, string Zone, int Weight, int Parti
 
 /// <summary>The members that hold a key of a placed table.</summary>
 /// <param name="Partition">The key's partition.</param>
-/// <param name="Step">Rises when the partition's holders change.</param>
+/// <param name="Step">A counter that increases when the partition's replicas change.</param>
 /// <param name="Holders">The members that hold it.</param>
-/// <param name="Next">The holders after its move; empty when it does not move.</param>
-/// <param name="StandIns">The members that take sloppy writes for absent holders, in their order.</param>
+/// <param name="Next">The members that will store the partition after its move; empty if it is not moving.</param>
+/// <param name="StandIns">
+/// The members that accept sloppy writes for unreachable replicas, in order of preference.
+/// </param>
 public sealed record RowHolders(
     int Partition, long Step, IReadOnlyList<string> Holders, IReadOnlyList<string> Next,
     IReadOnlyList<string> StandIns);

@@ -19,7 +19,7 @@ public class TableClient<T>
 {
     private readonly JsonTypeInfo<T> _type;
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected TableClient() => (Rows, _type) = (null!, null!);
 
     internal TableClient(TableClient rows, JsonTypeInfo<T> type)
@@ -32,9 +32,9 @@ public class TableClient<T>
     public virtual TableClient Rows { get; }
 
     /// <summary>Reads one row.</summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<GetResult<T>> GetAsync(
         string key, ReadOptions? options = null, CancellationToken cancellation = default)
     {
@@ -43,25 +43,28 @@ public class TableClient<T>
     }
 
     /// <summary>
-    /// Writes one row, whole: columns that <typeparamref name="T"/> lacks lose their values, as those that a newer version of a service has
-    /// added. To change a row that is there, <see cref="PatchAsync(Row{T}, T, WriteOptions?, CancellationToken)"/> leaves them alone.
+    /// Writes a complete row. Columns that <typeparamref name="T"/> lacks, such as those added by a newer version of a
+    /// service, lose their values. To preserve them in an existing row, use
+    /// <see cref="PatchAsync(Row{T}, T, WriteOptions?, CancellationToken)"/>.
     /// </summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="value">Its value.</param>
-    /// <param name="options">On which condition, how durable, and for how long.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="value">The row's value.</param>
+    /// <param name="options">The precondition, durability and expiry.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<PutResult> PutAsync(
         string key, T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
         Rows.PutAsync(key, Json(value), options, cancellation);
 
     /// <summary>
-    /// Reads a row, changes it, and writes it unless somebody else did meanwhile; otherwise begins again. The row keeps
-    /// its lease, and the columns that <typeparamref name="T"/> lacks. A table without a leader refuses this.
+    /// Reads a row, changes it, and writes it back, retrying if another client changed it in the meantime. The row
+    /// keeps its lease, and the columns that <typeparamref name="T"/> lacks. A table without a leader rejects this.
     /// </summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="change">Makes the new value of the old one, which is null without a row. It may run often.</param>
-    /// <param name="options">Behind which fences, and for how long; no precondition and no idempotency key.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="change">
+    /// Computes the new value from the current one, which is null if the row is absent. It may be called several times.
+    /// </param>
+    /// <param name="options">The fences and the expiry. A precondition or an idempotency key is not allowed.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
     public virtual async Task<Row<T>> UpdateAsync(
         string key, Func<T?, T> change, WriteOptions? options = null, CancellationToken cancellationToken = default)
@@ -71,15 +74,20 @@ public class TableClient<T>
         return row.Typed(_type);
     }
 
-    /// <summary>Changes a row that was read: only what differs is sent, so that everything else stays as it is by then.</summary>
+    /// <summary>
+    /// Updates a row that was read earlier. Only the changed columns are sent, so the others keep their current values.
+    /// </summary>
     /// <remarks>
     /// It sets the sums and sets that it sends. <see cref="ChangeAsync"/> keeps what others have added to them since
     /// the read.
     /// </remarks>
     /// <param name="read">The row, as it was read.</param>
-    /// <param name="changed">What it is to be.</param>
-    /// <param name="options">How durable, and on which condition: <see cref="Precondition.AtRevision"/> of the row's revision has it changed by nobody else meanwhile.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="changed">The new value.</param>
+    /// <param name="options">
+    /// The durability and the precondition. Use <see cref="Precondition.AtRevision"/> with the row's revision to
+    /// require that it has not changed since the read.
+    /// </param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row any more.</returns>
     /// <example>
     /// <code>
@@ -93,20 +101,20 @@ public class TableClient<T>
         Row<T> read, T changed, WriteOptions? options = null, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(read);
-        // Where the value itself was changed, nothing tells what it was before.
+        // If the caller mutated the object that was read, its original value is unknown.
         return ReferenceEquals(read.Value, changed)
             ? PatchAsync(read.Key, changed, options, cancellation)
             : Rows.PatchAsync(read.Key, MergePatch.Between(read.Value, changed, _type), options, cancellation);
     }
 
     /// <summary>
-    /// Writes all that <typeparamref name="T"/> has into a row that is there; columns that it lacks keep their values. Within a column that
-    /// holds an object, members that the new one lacks stay too (RFC 7396).
+    /// Writes every property of <typeparamref name="T"/> to an existing row. Other columns keep their values, and so do
+    /// the properties of an object column that the new value lacks (RFC 7396).
     /// </summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="value">Its value.</param>
-    /// <param name="options">On which condition, and how durable.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="value">The row's value.</param>
+    /// <param name="options">The precondition and the durability.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
     public virtual Task<PutResult> PatchAsync(
         string key, T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
@@ -124,26 +132,26 @@ public class TableClient<T>
         CancellationToken cancellation = default) =>
         Rows.TouchAsync(key, timeToLive, options, cancellation);
 
-    /// <summary>Writes a new row under a key that the cluster makes.</summary>
-    /// <param name="value">Its value.</param>
-    /// <param name="options">How durable, and behind which fences.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <summary>Inserts a row under a key that the cluster generates.</summary>
+    /// <param name="value">The row's value.</param>
+    /// <param name="options">The durability and the fences.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<InsertResult> InsertAsync(
         T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
         Rows.InsertAsync(Json(value), options, cancellation);
 
     /// <summary>Removes one row.</summary>
-    /// <param name="key">Its key.</param>
-    /// <param name="options">On which condition, and how durable.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The precondition and the durability.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeleteAsync(
         string key, WriteOptions? options = null, CancellationToken cancellation = default) =>
         Rows.DeleteAsync(key, options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
-    /// <param name="query">Which rows; <see cref="RangeQuery.KeysOnly"/> leaves nothing to read.</param>
-    /// <param name="options">How fresh, and at which revision.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="query">The rows to select. <see cref="RangeQuery.KeysOnly"/> is not allowed.</param>
+    /// <param name="options">The consistency of the read, and the revision to read at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
     public virtual async IAsyncEnumerable<Row<T>> ListAsync(
         RangeQuery query, ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancellation = default)
     {

@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>What must hold of a row for a <see cref="Transaction"/> to do what it does then, and not else. Made by <see cref="RowAddress"/>.</summary>
+/// <summary>
+/// A condition on a row, which decides whether a <see cref="Transaction"/> runs its <c>Then</c> or its <c>Else</c>
+/// operations. Create one with <see cref="RowAddress"/>.
+/// </summary>
 public sealed class Condition
 {
     private readonly RowAddress _row;

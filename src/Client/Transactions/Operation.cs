@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>Something a <see cref="Transaction"/> does. Those of one row are made by <see cref="RowAddress"/>, those of many here.</summary>
+/// <summary>
+/// An operation of a <see cref="Transaction"/>. Create single-row operations with <see cref="RowAddress"/>, and range
+/// operations with this class.
+/// </summary>
 public abstract class Operation
 {
     private readonly string _name;
@@ -10,9 +13,9 @@ public abstract class Operation
 
     private protected Operation(string name, Action<Utf8JsonWriter> write) => (_name, _write) = (name, write);
 
-    /// <summary>Reads rows, as the operations before this one leave them; at most 1,000.</summary>
+    /// <summary>Reads up to 1,000 rows, including the effects of earlier operations in the transaction.</summary>
     /// <param name="table">Their table.</param>
-    /// <param name="query">Which; without <see cref="RangeQuery.Where"/>.</param>
+    /// <param name="query">The rows to read. <see cref="RangeQuery.Where"/> is not supported.</param>
     public static Operation<RangeResult> Range(string table, RangeQuery query)
     {
         var write = Writing(table, query);
@@ -43,8 +46,8 @@ public abstract class Operation
 
     /// <summary>Removes rows.</summary>
     /// <param name="table">Their table.</param>
-    /// <param name="query">Which, by prefix or by start and end.</param>
-    /// <returns>How many.</returns>
+    /// <param name="query">The rows to delete, by prefix or by start and end.</param>
+    /// <returns>An operation whose result is the number of deleted rows.</returns>
     public static Operation<long> DeleteRange(string table, RangeQuery query) =>
         new("deleteRange", Writing(table, query), static result => result.GetProperty("deleted").GetInt64());
 
@@ -77,8 +80,10 @@ public abstract class Operation
     }
 }
 
-/// <summary>Something a <see cref="Transaction"/> does, and what comes of it: <see cref="TransactionResult.Of"/>.</summary>
-/// <typeparam name="TResult">What comes of it.</typeparam>
+/// <summary>
+/// An operation of a <see cref="Transaction"/> with a result, which <see cref="TransactionResult.Of"/> returns.
+/// </summary>
+/// <typeparam name="TResult">The type of the result.</typeparam>
 public sealed class Operation<TResult> : Operation
 {
     private readonly Func<JsonElement, TResult> _read;
@@ -91,13 +96,13 @@ public sealed class Operation<TResult> : Operation
 
 /// <summary>A row that was written.</summary>
 /// <param name="Revision">The revision of the write: the transaction's.</param>
-/// <param name="Version">How often the row was written since it was made.</param>
+/// <param name="Version">The number of writes since the row was created.</param>
 public sealed record WrittenRow(long Revision, long Version);
 
-/// <summary>What an addition came to.</summary>
+/// <summary>The result of an addition.</summary>
 /// <param name="Text">The sum, with all its digits.</param>
 /// <param name="Revision">The revision of the write.</param>
-/// <param name="Version">How often the row was written since it was made.</param>
+/// <param name="Version">The number of writes since the row was created.</param>
 public sealed record AddResult(string Text, long Revision, long Version)
 {
     /// <summary>The sum.</summary>
@@ -105,7 +110,7 @@ public sealed record AddResult(string Text, long Revision, long Version)
     public decimal Value => decimal.Parse(
         Text, System.Globalization.NumberStyles.Float, System.Globalization.CultureInfo.InvariantCulture);
 
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 }
 

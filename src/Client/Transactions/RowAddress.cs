@@ -5,7 +5,9 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>One row of one table, as a <see cref="Transaction"/> names it: what may be asked of it, and done to it.</summary>
+/// <summary>
+/// Identifies one row of one table, and creates the conditions and operations on it for a <see cref="Transaction"/>.
+/// </summary>
 public readonly record struct RowAddress
 {
     private RowAddress(string table, string key) => (Table, Key) = (table, key);
@@ -22,7 +24,7 @@ public readonly record struct RowAddress
     public static RowAddress In(string table, string key)
     {
         ArgumentException.ThrowIfNullOrEmpty(table);
-        // Encoding it is how a key is judged; one with a NUL, which no address can carry, may stand in a transaction.
+        // Encoding validates the key. A kv key may contain NUL in a transaction, although a URL can't carry one.
         _ = KeyPath.Encode(table == "kv" ? key.Replace('\0', ' ') : key, table == "kv");
         return new RowAddress(table, key);
     }
@@ -31,47 +33,49 @@ public readonly record struct RowAddress
     /// <param name="key">The row's key.</param>
     public static RowAddress Kv(string key) => In("kv", key);
 
-    /// <summary>The row is there.</summary>
+    /// <summary>Creates a condition that the row exists.</summary>
     public Condition Exists() => new(this, "exists", Comparison.Equal, static writer => writer.WriteBooleanValue(true));
 
-    /// <summary>The row is not there.</summary>
+    /// <summary>Creates a condition that the row does not exist.</summary>
     public Condition Absent() => new(this, "exists", Comparison.Equal, static writer => writer.WriteBooleanValue(false));
 
-    /// <summary>The row's last change is this one; 0: there is no row.</summary>
+    /// <summary>Creates a condition that the row last changed at a revision; 0 means that it does not exist.</summary>
     /// <param name="revision">The revision.</param>
     public Condition AtRevision(long revision) => Revision(Comparison.Equal, revision);
 
     /// <summary>Compares the revision of the row's last change; 0 for a row that is not there.</summary>
-    /// <param name="comparison">How.</param>
-    /// <param name="revision">With what.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="revision">The value to compare with.</param>
     public Condition Revision(Comparison comparison, long revision) => Number("revision", comparison, revision);
 
     /// <summary>Compares how often the row was written since it was made; 0 for a row that is not there.</summary>
-    /// <param name="comparison">How.</param>
-    /// <param name="version">With what.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="version">The value to compare with.</param>
     public Condition Version(Comparison comparison, long version) => Number("version", comparison, version);
 
     /// <summary>Compares the revision in which the row was made; 0 for a row that is not there.</summary>
-    /// <param name="comparison">How.</param>
-    /// <param name="revision">With what.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="revision">The value to compare with.</param>
     public Condition Created(Comparison comparison, long revision) => Number("created", comparison, revision);
 
     /// <summary>Compares the value of a row of <c>kv</c>, byte by byte.</summary>
-    /// <param name="comparison">How.</param>
-    /// <param name="value">With what.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="value">The value to compare with.</param>
     public Condition Value(Comparison comparison, ReadOnlyMemory<byte> value) =>
         new(this, "value64", comparison, writer => writer.WriteBase64StringValue(value.Span));
 
-    /// <summary>The row's value, as a number. Without a row it is 0, as it is for <see cref="Add"/>.</summary>
-    /// <param name="comparison">How it is compared.</param>
-    /// <param name="amount">With what.</param>
+    /// <summary>
+    /// Compares the row's value as a number. An absent row counts as 0, as it does for <see cref="Add"/>.
+    /// </summary>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="amount">The value to compare with.</param>
     public Condition Amount(Comparison comparison, decimal amount) =>
         new(this, "value", comparison, writer => writer.WriteNumberValue(amount));
 
     /// <summary>Compares a column of a table's row, numbers by their exact value; a column that is not there is null.</summary>
     /// <param name="column">The column.</param>
-    /// <param name="comparison">How.</param>
-    /// <param name="value">With what: a text, a number, a truth value, null.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="value">The value to compare with: a string, a number, a Boolean or null.</param>
     public Condition Column(string column, Comparison comparison, JsonNode? value)
     {
         ArgumentException.ThrowIfNullOrEmpty(column);
@@ -81,7 +85,7 @@ public readonly record struct RowAddress
 
     /// <summary>Writes a row of <c>kv</c>, or the JSON object that is a table's row.</summary>
     /// <param name="value">Its bytes.</param>
-    /// <param name="options">Of these the content type, the time to live, and the lease count.</param>
+    /// <param name="options">Only the content type, the time to live and the lease are used.</param>
     public Operation<WrittenRow> Put(ReadOnlyMemory<byte> value, WriteOptions? options = null) => Put(
         Table == "kv"
             ? writer => writer.WriteBase64String("value64", value.Span)
@@ -89,26 +93,26 @@ public readonly record struct RowAddress
         options);
 
     /// <summary>Writes a row of <c>kv</c> as text.</summary>
-    /// <param name="text">Its value.</param>
-    /// <param name="options">Of these the content type, the time to live, and the lease count.</param>
+    /// <param name="text">The row's value.</param>
+    /// <param name="options">Only the content type, the time to live and the lease are used.</param>
     public Operation<WrittenRow> PutText(string text, WriteOptions? options = null) =>
         Put(Encoding.UTF8.GetBytes(text), options);
 
     /// <summary>Writes a table's row.</summary>
-    /// <param name="value">Its value.</param>
-    /// <param name="type">How it is written.</param>
-    /// <param name="options">Of these the time to live and the lease count.</param>
+    /// <param name="value">The row's value.</param>
+    /// <param name="type">The JSON metadata for the type.</param>
+    /// <param name="options">Only the time to live and the lease are used.</param>
     public Operation<WrittenRow> PutJson<T>(T value, JsonTypeInfo<T> type, WriteOptions? options = null) =>
         Put(JsonSerializer.SerializeToUtf8Bytes(value, type), options);
 
-    /// <summary>Reads the row, as the operations before this one leave it.</summary>
+    /// <summary>Reads the row, including the effects of earlier operations in the transaction.</summary>
     public Operation<Row?> Get() => new("get", Write, static result =>
         result.TryGetProperty("row", out var row) && row.ValueKind is JsonValueKind.Object
             ? row.Deserialize(ClientJson.Default.RangeItem)!.ToRow()
             : null);
 
     /// <summary>Removes the row.</summary>
-    /// <returns>Whether it was there.</returns>
+    /// <returns>An operation whose result says whether the row existed.</returns>
     public Operation<bool> Delete() => new("delete", Write, static result =>
         result.TryGetProperty("deleted", out var deleted) && deleted.ValueKind is JsonValueKind.True);
 
@@ -127,8 +131,10 @@ public readonly record struct RowAddress
             : result.Deserialize(ClientJson.Default.WrittenRow));
     }
 
-    /// <summary>Adds to a number: to a row of <c>kv</c> that holds one as text, or to a column. What is not there counts as 0.</summary>
-    /// <param name="by">How much; negative to take away.</param>
+    /// <summary>
+    /// Adds to a number: to a row of <c>kv</c> that holds one as text, or to a column. A missing value counts as 0.
+    /// </summary>
+    /// <param name="by">The amount to add, which may be negative.</param>
     /// <param name="column">The column; null in <c>kv</c>.</param>
     public Operation<AddResult> Add(decimal by, string? column = null)
     {

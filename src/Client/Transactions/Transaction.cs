@@ -5,8 +5,8 @@ using System.Text.Json;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// If all conditions hold, do these, else do those: at once, in one revision, or not at all. Conditions and operations may be
-/// of any rows of any tables.
+/// Builds an atomic transaction over any rows of any tables. If all conditions hold, the <c>Then</c> operations run,
+/// and otherwise the <c>Else</c> operations. They are applied in one revision, or not at all.
 /// </summary>
 /// <example>
 /// <code>
@@ -28,7 +28,7 @@ public class Transaction
     private readonly List<Operation> _then = [];
     private readonly List<Operation> _else = [];
 
-    /// <summary>For a substitute in tests, which overrides what they call.</summary>
+    /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected Transaction() => (_dispatcher, _requests) = (null!, null!);
 
     internal Transaction(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
@@ -41,7 +41,7 @@ public class Transaction
         return this;
     }
 
-    /// <summary>Adds what is done, in this order, when all conditions hold; without conditions, always.</summary>
+    /// <summary>Adds operations that run, in order, if all conditions hold or there are none.</summary>
     /// <param name="operations">The operations.</param>
     public virtual Transaction Then(params ReadOnlySpan<Operation> operations)
     {
@@ -49,7 +49,7 @@ public class Transaction
         return this;
     }
 
-    /// <summary>Adds what is done, in this order, when some condition does not hold.</summary>
+    /// <summary>Adds operations that run, in order, if a condition does not hold.</summary>
     /// <param name="operations">The operations.</param>
     public virtual Transaction Else(params ReadOnlySpan<Operation> operations)
     {
@@ -57,10 +57,12 @@ public class Transaction
         return this;
     }
 
-    /// <summary>Does it.</summary>
-    /// <param name="options">How durable, behind which fences, under which key.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="RaftClusterException">Some operation can't be done, as adding to a text: nothing changed.</exception>
+    /// <summary>Sends the transaction to the cluster.</summary>
+    /// <param name="options">The durability, the fences and the idempotency key.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">
+    /// An operation is invalid, such as adding to a string. Nothing was changed.
+    /// </exception>
     public virtual Task<TransactionResult> CommitAsync(
         WriteOptions? options = null, CancellationToken cancellation = default) =>
         SendAsync(_dispatcher, _requests, Json(), _then, _else, options, cancellation);

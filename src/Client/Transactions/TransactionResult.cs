@@ -2,13 +2,13 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>What a transaction did.</summary>
+/// <summary>The result of a transaction.</summary>
 public sealed class TransactionResult
 {
     private readonly IReadOnlyList<Operation> _done;
     private readonly JsonElement[] _results;
 
-    /// <summary>A result without those of its operations, for a substitute in tests.</summary>
+    /// <summary>Creates a result without operation results, for mocking.</summary>
     /// <param name="succeeded">Whether the conditions held.</param>
     /// <param name="revision">The revision.</param>
     public TransactionResult(bool succeeded, long revision)
@@ -25,24 +25,26 @@ public sealed class TransactionResult
     /// <summary>Whether all conditions held, so that <c>Then</c> was done and not <c>Else</c>.</summary>
     public bool Succeeded { get; }
 
-    /// <summary>The transaction's revision; when nothing changed, the one it was judged at.</summary>
+    /// <summary>The transaction's revision or, if nothing changed, the revision at which it was evaluated.</summary>
     public long Revision { get; }
 
-    /// <summary>Whether this is the kept answer of an earlier attempt with the same idempotency key.</summary>
+    /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
 
     /// <summary>
-    /// Whether only the leader has it so far (<see cref="Durability.Leader"/>). It is not decided then: it has no results, and
-    /// <see cref="Succeeded"/> says nothing.
+    /// Whether only the leader has the transaction so far (<see cref="Durability.Leader"/>). It has then not been
+    /// evaluated: there are no results, and <see cref="Succeeded"/> is meaningless.
     /// </summary>
     public bool Accepted { get; init; }
 
-    /// <summary>The whole answer, as the node wrote it.</summary>
+    /// <summary>The node's complete response, as JSON.</summary>
     public ReadOnlyMemory<byte> Json { get; }
 
-    /// <summary>What came of one operation.</summary>
-    /// <param name="operation">One of those that were done: of <c>Then</c> when <see cref="Succeeded"/>, of <c>Else</c> otherwise.</param>
-    /// <exception cref="InvalidOperationException">It was not done.</exception>
+    /// <summary>Returns the result of one operation.</summary>
+    /// <param name="operation">
+    /// An operation that ran: from <c>Then</c> if <see cref="Succeeded"/>, and otherwise from <c>Else</c>.
+    /// </param>
+    /// <exception cref="InvalidOperationException">The operation did not run.</exception>
     public TResult Of<TResult>(Operation<TResult> operation)
     {
         for (var i = 0; i < _done.Count && i < _results.Length; i++)

@@ -4,16 +4,18 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>An HTTP response as an <see cref="Attempt.Answered"/>.</summary>
+/// <summary>Reads an HTTP response into an <see cref="Attempt.Answered"/>.</summary>
 internal static class AnswerReader
 {
-    /// <summary>A body up to this length comes in a few packets, so its progress tells nothing.</summary>
+    /// <summary>A body up to this length arrives in a few packets, so its progress is not tracked.</summary>
     private const int ShortBody = 4 << 10;
 
-    /// <summary>A stated length is believed up to here, before the bytes have come.</summary>
+    /// <summary>
+    /// The maximum buffer to allocate on the strength of Content-Length, before the bytes have arrived.
+    /// </summary>
     private const int LongestFirstBuffer = 4 << 20;
 
-    /// <summary>Reads a response, and tells the attempt's timer, if there is one, that its bytes flow.</summary>
+    /// <summary>Reads a response, and reports its progress to the attempt's timer, if there is one.</summary>
     internal static async Task<Attempt.Answered> ReadAsync(
         HttpResponseMessage response,
         TimeProvider time,
@@ -34,7 +36,7 @@ internal static class AnswerReader
             RetryAfter(response.Headers.RetryAfter, time));
     }
 
-    /// <exception cref="AnswerTooLongException">It is longer than that.</exception>
+    /// <exception cref="AnswerTooLongException">The body exceeds the limit.</exception>
     private static async Task<byte[]> ReadLongAsync(
         HttpContent content, int longest, AttemptTimer? timer, CancellationToken cancellation)
     {
@@ -105,7 +107,7 @@ internal static class AnswerReader
         }
         catch (JsonException)
         {
-            // Something between this client and the node wrote it: the status alone speaks.
+            // The body came from a proxy, not a node, so only the status counts.
             return null;
         }
     }

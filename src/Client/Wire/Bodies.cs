@@ -43,7 +43,7 @@ internal sealed record RangeItem(
     };
 }
 
-/// <summary>The answer to an insert: the key that was made.</summary>
+/// <summary>The response to an insert: the key that was made.</summary>
 internal sealed record InsertBody(long Revision, long Version, string Key);
 
 internal sealed record TablesBody(TableDefinition[]? Items);

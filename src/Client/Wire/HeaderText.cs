@@ -3,15 +3,18 @@ using System.Net.Http.Headers;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Text that becomes a header. <see cref="HttpClient"/> writes a line end in it as it is, and a node then takes the rest of the header for
-/// the body: conditions are lost, and an empty value is written. So every header of a request goes through here.
+/// Validates header values. <see cref="HttpClient"/> writes a line break in a value unchanged, and a node then takes
+/// the remaining headers for the body: conditions are lost, and an empty value is written. So every request header must
+/// go through this class.
 /// </summary>
 internal static class HeaderText
 {
-    /// <summary>Text as a header can have it: without the spaces and line ends around it, which files and shells leave there.</summary>
+    /// <summary>Validates a header value, and trims the white space that files and shells leave around it.</summary>
     /// <param name="text">The text.</param>
-    /// <param name="what">What it is, as a sentence begins.</param>
-    /// <exception cref="ArgumentException">It has a character that a header can't carry. The text itself is not told: it may be secret.</exception>
+    /// <param name="what">The value's name, for the start of the error message.</param>
+    /// <exception cref="ArgumentException">
+    /// The text has a character that a header can't carry. The message omits the text, which may be secret.
+    /// </exception>
     internal static string Of(string text, string what)
     {
         var trimmed = text.AsSpan().Trim().Trim('\uFEFF').Trim();
@@ -28,7 +31,7 @@ internal static class HeaderText
     /// <exception cref="ArgumentException">It can't carry the text.</exception>
     internal static void Put(this HttpHeaders headers, string name, string text) => _ = headers.TryAddWithoutValidation(name, Of(text, name));
 
-    /// <summary>As <see cref="Put"/>, for what the call does without: text that can't be carried is left out.</summary>
+    /// <summary>Like <see cref="Put"/>, for optional headers: an invalid value is skipped.</summary>
     internal static void PutIfSound(this HttpHeaders headers, string name, string? text)
     {
         if (text is not null && !text.AsSpan().ContainsAnyExceptInRange(' ', '~'))
@@ -48,7 +51,7 @@ internal static class HeaderText
         var half => $"half a surrogate pair (U+{(int)half:X4})",
     };
 
-    /// <summary>Gives a response a header as it came.</summary>
+    /// <summary>Adds a received header to a response, without validation.</summary>
     internal static void PutReceived(this HttpResponseMessage response, string name, string value) =>
         _ = response.Headers.TryAddWithoutValidation(name, value)
             || response.Content.Headers.TryAddWithoutValidation(name, value);

@@ -3,13 +3,13 @@ using System.Net;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// A request's body that notes when it begins to go out. Until then the request can't have been applied, so a
-/// failure before it is certain. Every write has one, if only an empty one: <see cref="SocketsHttpHandler"/>
-/// silently repeats a request without a body when its connection dies, which a write must never be.
+/// A request body that records when sending starts. A request that fails before then was certainly not applied. Every
+/// write has a body, even if empty, because <see cref="SocketsHttpHandler"/> silently retries a request without one
+/// when its connection dies.
 /// </summary>
 internal sealed class NotedContent(ReadOnlyMemory<byte> body, AttemptTimer timer) : HttpContent
 {
-    /// <summary>A longer body goes out in parts, each of which tells the timer that the link carries bytes.</summary>
+    /// <summary>A longer body is sent in chunks, each of which reports progress to the timer.</summary>
     internal const int PartLength = 16 << 10;
 
     private volatile bool _begun;

@@ -1,12 +1,14 @@
 namespace RaftCluster.Client;
 
-/// <summary>How keys begin, as others write it: with a <c>*</c> at the end, which is a letter like any other here.</summary>
+/// <summary>
+/// Validates key prefixes. Users often end one with <c>*</c>, which is an ordinary character here and not a wildcard.
+/// </summary>
 internal static class Prefixes
 {
-    /// <summary>Refuses what would protect or allow nothing, since hardly any key has the letter.</summary>
-    /// <param name="prefix">How keys begin.</param>
-    /// <param name="what">What it is for, at the beginning of a sentence.</param>
-    /// <param name="parameter">Where it came in.</param>
+    /// <summary>Rejects a prefix that ends in <c>*</c>, because it would match almost no key.</summary>
+    /// <param name="prefix">The key prefix.</param>
+    /// <param name="what">The prefix's purpose, for the start of the error message.</param>
+    /// <param name="parameter">The parameter's name, for the exception.</param>
     /// <exception cref="ArgumentException">It ends in <c>*</c>.</exception>
     internal static string Checked(string prefix, string what, string parameter)
     {

@@ -6,7 +6,7 @@ namespace RaftCluster.Client;
 /// <summary>A <see cref="RangeQuery"/> as path and query.</summary>
 internal static class RangeTarget
 {
-    /// <summary>The most rows that a node puts into one page.</summary>
+    /// <summary>The maximum number of rows that a node returns in one page.</summary>
     private const long LongestPage = 100_000;
 
     internal static string Page(string path, RangeQuery query, string? after, long? revision)

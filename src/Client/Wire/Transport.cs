@@ -8,7 +8,9 @@ namespace RaftCluster.Client;
 /// <summary>A client's connections: those of asynchronous calls, and those of <see cref="BlockingCalls"/>.</summary>
 internal sealed class Transport : IDisposable
 {
-    /// <summary>Addresses are few and fixed; a node that comes back elsewhere is found within this time.</summary>
+    /// <summary>
+    /// How long a connection is reused, which bounds how long it takes to find a node at a new address.
+    /// </summary>
     internal static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(5);
 
     /// <summary>Linux's <c>TCP_NOTSENT_LOWAT</c>.</summary>
@@ -40,10 +42,12 @@ internal sealed class Transport : IDisposable
 
     internal HttpMessageInvoker Http { get; }
 
-    /// <summary>Whether a request has gone over a blocking connection, so that a caller may rely on them.</summary>
+    /// <summary>
+    /// Whether any request has used a blocking connection, which means that a caller may depend on them.
+    /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
-    /// <summary>Sends a request whose whole response is then read. Inside a blocking call it blocks.</summary>
+    /// <summary>Sends a request whose response will be read completely. Inside a blocking call it blocks.</summary>
     internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)
     {
         if (!BlockingCalls.IsOn || _blocking is null || OutsideProxy.Way(endpoint).Length > 0)
@@ -63,12 +67,13 @@ internal sealed class Transport : IDisposable
         _blocking?.Dispose();
     }
 
-    /// <summary>Makes a connected socket show what the link does.</summary>
+    /// <summary>Sets socket options that expose a dead or slow link.</summary>
     internal static void Configure(Socket socket)
     {
         try
         {
-            // A firewall may forget the connection of a long wait while the node answers probes on another one.
+            // A firewall may drop the idle connection of a long poll while the node still responds to probes on another
+            // one.
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 10);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 2);

@@ -9,14 +9,12 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
-/// Brings back a node that has forgotten what it promised, in two stages. First its answers count for nothing, since it
-/// may have promised a later leader to refuse this one. That ends when a leader proves itself by a majority without
-/// this node. Then it gives no vote and does not stand, until it has all that the leader had at a moment after it began
-/// anew: that includes whatever it once acknowledged and was committed.
-/// <para>
-/// A node whose folder was empty may be new, or may have lost its disk. While no node that it hears has entries, it
-/// helps to begin a cluster, and counts from its first vote on.
-/// </para>
+/// Brings a node back after it has lost its log or its vote, in two stages. In the first, its responses do not count,
+/// because it may have promised a later leader to reject the current one. That stage ends when a majority without this
+/// node confirms a leader. In the second, the node neither votes nor campaigns until it has applied all that the leader
+/// had at some moment after the rebuild started. That includes every committed entry that the node once acknowledged.
+/// <para> A node whose folder was empty may be new, or may have lost its disk. As long as no node that it hears from
+/// has entries, it helps to bootstrap a cluster, and counts from its first vote on. </para>
 /// </summary>
 internal sealed partial class Rebuild(
     ICoreStorage storage,
@@ -36,13 +34,15 @@ internal sealed partial class Rebuild(
     private long _lostUpTo = storage.RebuildReason is null && !storage.IsNew ? 0 : long.MaxValue;
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Whether this node has what it acknowledged.</summary>
+    /// <summary>Whether the rebuild is complete or was not needed: this node has all that it acknowledged.</summary>
     public bool IsOver => _isOver;
 
-    /// <summary>Whether nobody knows yet whether it ever acknowledged anything.</summary>
+    /// <summary>
+    /// Whether the node started with an empty folder, and it is still unknown whether it ever acknowledged anything.
+    /// </summary>
     public bool IsNew => _isNew;
 
-    /// <summary>Both of these, for elections.</summary>
+    /// <summary><see cref="IsOver"/> and <see cref="IsNew"/> combined, for elections.</summary>
     public DiskState Disk => (_isOver, _isNew) switch
     {
         (false, _) => DiskState.Rebuilding,
@@ -50,7 +50,7 @@ internal sealed partial class Rebuild(
         _ => DiskState.Whole,
     };
 
-    /// <summary>How far it has come, as leaders are told.</summary>
+    /// <summary>The stage of the rebuild, as reported to leaders.</summary>
     public RecoveryStage Stage => Disk switch
     {
         DiskState.Whole => RecoveryStage.Done,
@@ -58,18 +58,21 @@ internal sealed partial class Rebuild(
         _ => RecoveryStage.TermUnknown,
     };
 
-    /// <summary>Completes when a node that did not know its term knows it.</summary>
+    /// <summary>Completes when a node that had lost its term has learned the current one.</summary>
     public Task TermKnown => _termKnown.Task;
 
-    /// <summary>Why it has not; null when it has.</summary>
+    /// <summary>Why the node is being rebuilt; null when it is not.</summary>
     public string? Reason => _isOver ? null : storage.RebuildReason;
 
-    /// <summary>Up to which revision it may have acknowledged what it no longer has, besides the rows; 0 for none.</summary>
+    /// <summary>
+    /// The revision up to which the node may have acknowledged data that it no longer has, other than the rows; 0 for
+    /// none.
+    /// </summary>
     public long LostUpTo => Volatile.Read(ref _lostUpTo);
 
     private PersistentLog Persistent => (PersistentLog)raft.AuditTrail;
 
-    /// <summary>Begins to wait for the moment at which it has, if it has not.</summary>
+    /// <summary>Starts to catch up in the background, if the node is being rebuilt or is new.</summary>
     public void Start()
     {
         if (!_isOver)
@@ -85,7 +88,10 @@ internal sealed partial class Rebuild(
         }
     }
 
-    /// <summary>It is about to vote: a cluster begins, and this node with it.</summary>
+    /// <summary>
+    /// Ends the state of being new. Called before the node votes in a cluster that is bootstrapping, or when it has
+    /// caught up.
+    /// </summary>
     public void Found()
     {
         if (_isNew)
@@ -113,11 +119,11 @@ internal sealed partial class Rebuild(
         }
         catch (OperationCanceledException) when (token.IsCancellationRequested)
         {
-            // The node stops; the next start goes on.
+            // The node is stopping. The rebuild continues after the next start.
         }
         catch (LogFailedException)
         {
-            // The vote's file has ended the node.
+            // The vote store has failed, and has already stopped the node.
         }
         catch (DiskException failed)
         {
@@ -172,14 +178,15 @@ internal sealed partial class Rebuild(
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            // A snapshot may take long, or a later leader's log is shorter: the next answer names what to wait for then.
+            // A snapshot may take long, or a later leader's log may be shorter. The next attempt gets a new index to
+            // wait for.
             return false;
         }
     }
 
     /// <summary>
-    /// Takes the term of a leader that has just proved itself. That term may be later than the one in which it was
-    /// heard. A pre-vote brings it, which nodes of every version answer.
+    /// Adopts the term of a leader that a majority has just confirmed. That term may be later than the one in which
+    /// this node last heard from it. The term is fetched with a pre-vote, which nodes of every version support.
     /// </summary>
     private async Task<bool> LearnTermAsync(PeerMember leader, CancellationToken token)
     {

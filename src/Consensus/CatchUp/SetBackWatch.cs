@@ -5,15 +5,15 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
-/// Notices by the other nodes' testimony that this node runs on an old copy of its folder. The log in it is a true
-/// beginning of the history, so nothing is thrown away: the leader sends the rest. Until then the node must not help
-/// to elect a candidate that lacks what this node has forgotten.
+/// Detects, from what other nodes have seen of this node (their testimony), that its data folder was rolled back to an
+/// old copy. The log in the folder is a valid prefix of the history, so nothing is discarded: the leader sends the
+/// rest. Until then, the node must not help to elect a candidate that lacks entries that this node has lost.
 /// </summary>
 /// <param name="log">The log.</param>
 /// <param name="votes">The term.</param>
 /// <param name="progress">How much is applied.</param>
-/// <param name="isWhole">Whether the node takes itself to have all that it ever acknowledged.</param>
-/// <param name="enterTerm">Takes the node to a later term.</param>
+/// <param name="isWhole">Whether the node believes that it has all that it ever acknowledged.</param>
+/// <param name="enterTerm">Moves the node to a later term.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class SetBackWatch(
     IRaftLog log, IVoteStore votes, CommitProgress progress, Func<bool> isWhole, Action<long> enterTerm, ILogger logger)
@@ -28,16 +28,17 @@ internal sealed partial class SetBackWatch(
     /// <summary>Why this node's rows are older than they once were; null when they are not.</summary>
     public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
 
-    /// <summary>Takes another node's testimony.</summary>
-    /// <param name="witness">Its name.</param>
-    /// <param name="testimony">What it says.</param>
-    /// <param name="sharesHistory">Whether it is certainly of this node's history.</param>
+    /// <summary>Processes another node's testimony.</summary>
+    /// <param name="witness">The other node's name.</param>
+    /// <param name="testimony">What the other node has seen of this node, and what it knows to be committed.</param>
+    /// <param name="sharesHistory">Whether the other node certainly has the same history as this node.</param>
     public void Hear(string witness, Testimony testimony, bool sharesHistory)
     {
         var seen = testimony.Seen;
         lock (_gate)
         {
-            // This also holds a set-back majority back, whose witness has restarted and remembers nothing of them.
+            // This also restrains a rolled-back majority, whose witness has restarted and remembers nothing about those
+            // nodes.
             if (sharesHistory && _floor.Committed.IsBefore(testimony.Committed))
             {
                 _floor = _floor with { Committed = testimony.Committed };

@@ -10,22 +10,24 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
-/// Puts a received snapshot in the rows' place while the node runs. One replaced file decides which rows are the node's;
-/// a crash before it leaves the old ones, and after it the next start finishes what is missing.
+/// Replaces the rows with a received snapshot while the node runs. The switch is the replacement of one pointer file. A
+/// crash before it leaves the old rows in use; after it, the next start finishes the remaining steps.
 /// </summary>
 internal sealed partial class SnapshotInstall(
     StoreFolders folders, IStateMachine machine, IRaftLog log, CommitProgress progress, ProgressGate revisions, ApplyLoop applying,
     ConfigurationStore configurations, RaftNode raft, Action<int, string> stop, ILogger logger)
 {
-    /// <summary>Whether this node has come as far without a snapshot, or has what leads there in its log.</summary>
+    /// <summary>
+    /// Whether this node has already applied this position, or has its entry in the log, and so needs no snapshot.
+    /// </summary>
     public bool Has(LogPlace place) => machine.Applied.Index >= place.Index || log.TermAt(place.Index) == place.Term;
 
-    /// <summary>Installs it.</summary>
-    /// <returns>Why it can't be; null when this node is as far as it, or further.</returns>
+    /// <summary>Verifies and installs the snapshot.</summary>
+    /// <returns>Why the snapshot can't be installed; null when this node has reached its position.</returns>
     public async Task<string?> RunAsync(IncomingSnapshot incoming)
     {
         var position = incoming.Manifest.Position;
-        // Reads all of it: not on a thread that others wait for.
+        // Verification reads the whole snapshot, so it must not run on a thread that others wait for.
         if (await Task.Run(() => Flaw(incoming)).ConfigureAwait(false) is { } flaw)
         {
             return flaw;
@@ -40,7 +42,7 @@ internal sealed partial class SnapshotInstall(
                 return null;
             }
 
-            // First: it is committed, so a node that has it and not yet the rows goes by it all the more safely.
+            // Store the configuration first. It is committed, so a node can safely use it even before it has the rows.
             configurations.Trust(incoming.Manifest.Configuration);
             var before = folders.Current;
             folders.SwitchToReceived();
@@ -70,7 +72,7 @@ internal sealed partial class SnapshotInstall(
         }
         catch (Exception failed) when (failed is StorageException or DiskException)
         {
-            // The pointer may name the new rows already: only a start from what is on the disk is certain.
+            // The pointer may already name the new rows. Only a restart from the disk gives a known state.
             var code = failed is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : LogFaults.CodeOf(failed);
             stop(code, $"installing a snapshot: {failed.Message}");
             throw;
@@ -85,14 +87,14 @@ internal sealed partial class SnapshotInstall(
         }
         catch (DiskException kept)
         {
-            // It costs room until the next start, and nothing else.
+            // The old rows only occupy disk space until the next start.
             Log.OldRowsLeft(logger, folder, kept.Message);
         }
     }
 
     /// <summary>
-    /// What RocksDB says of the copy, all of it, before it counts for anything: a block that had rotted on the sender's disk, or
-    /// rotted on this one, would otherwise be found long after the intact rows are gone.
+    /// Has RocksDB verify the whole snapshot before it is used, and returns the error or null. A block that was
+    /// corrupted on the sender's disk or on this one would otherwise be found long after the intact rows are gone.
     /// </summary>
     private static string? Flaw(IncomingSnapshot incoming)
     {

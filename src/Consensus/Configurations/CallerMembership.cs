@@ -2,10 +2,15 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
-/// <summary>Whether a node that calls is to be answered: a member, or one whose membership this node may not have heard of yet.</summary>
+/// <summary>
+/// Decides whether this node serves a peer that calls it. It serves members, and nodes that know a newer configuration,
+/// because those may have joined without this node's knowledge.
+/// </summary>
 internal sealed class CallerMembership(ConfigurationStore configurations, IRaftLog log, CommitProgress progress)
 {
-    /// <summary>The index of the newest configuration this node knows: what it tells those it calls.</summary>
+    /// <summary>
+    /// The index of the newest configuration that this node knows, which it sends to the peers that it calls.
+    /// </summary>
     public long Newest => configurations.Newest(log).Index;
 
     /// <summary>The newest configuration, committed or not.</summary>
@@ -17,7 +22,7 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     /// <summary>A member as this node knows it; null for none.</summary>
     public Member? Find(string id) => configurations.Newest(log).Configuration.Find(id)?.Member;
 
-    /// <summary>Judges a caller.</summary>
+    /// <summary>Determines a caller's membership status.</summary>
     /// <param name="caller">Its name.</param>
     /// <param name="knows">The index of the newest configuration it knows.</param>
     public CallerStanding Of(string caller, long knows)
@@ -28,7 +33,7 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
             return new CallerStanding.Answered();
         }
 
-        // Only what is committed says that a node is out: the newest configuration may yet be cut off.
+        // Only a committed configuration proves a removal, because the newest one may still be truncated.
         var committed = Committed;
         return committed.Configuration.Find(caller) is not null ? new CallerStanding.Answered()
             : committed.Index > 0 && knows <= committed.Index ? new CallerStanding.Removed(committed)
@@ -36,7 +41,7 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     }
 }
 
-/// <summary>What a node is to the one it calls.</summary>
+/// <summary>The membership status of a calling node.</summary>
 internal abstract record CallerStanding
 {
     private CallerStanding()
@@ -46,9 +51,11 @@ internal abstract record CallerStanding
     /// <summary>A member, or one that knows a newer configuration.</summary>
     public sealed record Answered : CallerStanding;
 
-    /// <summary>It was a member, and is none by a committed configuration that is at least as new as what it knows.</summary>
+    /// <summary>
+    /// A former member. A committed configuration that is at least as new as the one it knows does not contain it.
+    /// </summary>
     public sealed record Removed(ConfigurationAt By) : CallerStanding;
 
-    /// <summary>It never was one.</summary>
+    /// <summary>A node that was never a member.</summary>
     public sealed record Stranger : CallerStanding;
 }

@@ -5,20 +5,22 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Configurations;
 
 /// <summary>
-/// A configuration in bytes: in a log entry, with a snapshot, and on disk. docs/internals/formats/configuration.md
-/// describes it.
+/// Encodes and decodes a cluster configuration, for log entries, snapshots and the disk.
+/// docs/internals/formats/configuration.md describes the format.
 /// </summary>
 internal static class ConfigurationCodec
 {
     private const byte Format = 4;
 
-    /// <summary>It has no origin, and a member with a DNS name.</summary>
+    /// <summary>The format without an origin, in which members may have DNS names.</summary>
     private const byte FormatOfNames = 3;
 
-    /// <summary>Its members are at IP addresses, all of them. What needs no more is still written so, for older nodes.</summary>
+    /// <summary>
+    /// The format in which all members have IP addresses. It is still written where it suffices, for older nodes.
+    /// </summary>
     private const byte FormatOfIpAddresses = 2;
 
-    /// <summary>It has no state version.</summary>
+    /// <summary>The format without a state version.</summary>
     private const byte FormatOfMembersAlone = 1;
 
     public static byte[] Encode(ClusterConfiguration configuration)
@@ -48,7 +50,7 @@ internal static class ConfigurationCodec
     /// <summary>The format, when only a newer version of this code knows it; null otherwise.</summary>
     public static byte? NewerFormat(ReadOnlySpan<byte> bytes) => bytes.Length > 0 && bytes[0] > Format ? bytes[0] : null;
 
-    /// <exception cref="InvalidDataException">It is no configuration that this version knows.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a configuration that this version can read.</exception>
     public static ClusterConfiguration Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new FrameReader(bytes);

@@ -7,9 +7,10 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Configurations;
 
 /// <summary>
-/// The configurations that a node knows, on its disk: one that is certainly committed, and those of later entries. A
-/// configuration is here before its entry is in the log, so that a start knows what the log says of the members without
-/// reading it; and it counts only while the log has its entry, so that it goes when the entry is cut off.
+/// Stores the cluster configurations that a node knows in a file: one that is certainly committed, and those of later
+/// log entries. A configuration is stored before its entry is appended, so that the node knows its members at startup
+/// without reading the log. A configuration is in effect only while the log has its entry, so truncating the entry also
+/// cancels it.
 /// </summary>
 internal sealed class ConfigurationStore
 {
@@ -22,8 +23,8 @@ internal sealed class ConfigurationStore
     private readonly Action<int, string> _stop;
     private readonly Lock _gate = new();
 
-    // Ordered by index and term. The first is committed; below the log's first entry there is no other. Replaced whole, under the
-    // gate: who reads it, each request and commit, does not wait for the disk while another one is written.
+    // Ordered by index and term. The first is committed, and no other lies before the log's first entry. The array is
+    // replaced under the lock, so that readers (every request and commit) do not wait for the disk during a write.
     private volatile ConfigurationAt[] _known;
 
     private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop) =>
@@ -34,7 +35,7 @@ internal sealed class ConfigurationStore
     /// <summary>The newest one on the disk, whether or not the log has its entry; null when there is none.</summary>
     public ConfigurationAt? Last => _known.LastOrDefault();
 
-    /// <summary>Reads what a data folder has.</summary>
+    /// <summary>Reads the configurations of a data folder.</summary>
     /// <param name="disk">The disk.</param>
     /// <param name="data">The folder.</param>
     /// <param name="stop">Ends the process when the disk fails later on.</param>
@@ -50,7 +51,7 @@ internal sealed class ConfigurationStore
         return new ConfigurationStore(disk, path, known, stop);
     }
 
-    /// <summary>Knows one, and has no disk for another.</summary>
+    /// <summary>Creates a store with one fixed configuration and no file.</summary>
     public static ConfigurationStore Of(ConfigurationAt only) =>
         new(LocalDisk.Instance, "", [only], static (_, why) => throw new InvalidOperationException(why));
 
@@ -59,7 +60,7 @@ internal sealed class ConfigurationStore
     public static void Replace(IDisk disk, string data, ConfigurationAt only) =>
         SmallFile.Replace(disk, Path.Combine(data, FileName), Encode([only]));
 
-    /// <summary>Says what a new cluster's configuration is, where the disk says nothing.</summary>
+    /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>
     public void Begin(ConfigurationAt initial)
     {
         lock (_gate)
@@ -71,10 +72,12 @@ internal sealed class ConfigurationStore
         }
     }
 
-    /// <summary>The configuration that counts for a node with this log: the newest one whose entry the log has, committed or not.</summary>
+    /// <summary>
+    /// The configuration in effect with this log: the newest one whose entry the log has, committed or not.
+    /// </summary>
     public ConfigurationAt Newest(IRaftLog log) => NewestUpTo(log, long.MaxValue);
 
-    /// <summary>The configuration that counted at an entry of the log.</summary>
+    /// <summary>The configuration that was in effect at an index of the log.</summary>
     public ConfigurationAt NewestUpTo(IRaftLog log, long index)
     {
         var known = _known;
@@ -89,12 +92,14 @@ internal sealed class ConfigurationStore
         return known[0];
     }
 
-    /// <summary>An entry with a configuration is about to be put into the log. On the disk when this returns.</summary>
+    /// <summary>
+    /// Stores a configuration whose entry is about to be appended to the log. It is on disk when this returns.
+    /// </summary>
     public void Expect(ConfigurationAt coming)
     {
         lock (_gate)
         {
-            // A node that was given a later one when it joined is sent the earlier ones too, on its way there.
+            // A node that received a later configuration when it joined is also sent the earlier ones as it catches up.
             if (coming.Index > _known[0].Index && !_known.Any(other => other.Index == coming.Index && other.Term == coming.Term))
             {
                 Write([.. _known.Append(coming).OrderBy(other => other.Index).ThenBy(other => other.Term)]);
@@ -102,7 +107,10 @@ internal sealed class ConfigurationStore
         }
     }
 
-    /// <summary>A committed configuration came by another way than the log: with a snapshot, or when the node joined. On the disk when this returns.</summary>
+    /// <summary>
+    /// Stores a committed configuration that came from outside the log: with a snapshot, or when the node joined. It is
+    /// on disk when this returns.
+    /// </summary>
     public void Trust(ConfigurationAt committed)
     {
         lock (_gate)
@@ -114,7 +122,10 @@ internal sealed class ConfigurationStore
         }
     }
 
-    /// <summary>The log is about to be cut behind a committed entry: of what counted until then, the last one is kept.</summary>
+    /// <summary>
+    /// Called before the log is compacted up to a committed entry. Of the configurations up to that entry, only the
+    /// last one is kept.
+    /// </summary>
     public void BeforeCut(IRaftLog log, long committed)
     {
         lock (_gate)
@@ -166,7 +177,9 @@ internal sealed class ConfigurationStore
         bytes.Length >= 24 && bytes[..8].SequenceEqual(Magic)
         && XxHash3.HashToUInt64(bytes[..^8]) == BinaryPrimitives.ReadUInt64LittleEndian(bytes[^8..]);
 
-    /// <summary>What an intact file has that only a newer version of this code writes; null for nothing.</summary>
+    /// <summary>
+    /// Describes the content of an intact file that only a newer version writes; null if there is none.
+    /// </summary>
     private static string? NewerFormat(ReadOnlySpan<byte> bytes)
     {
         if (!IsIntact(bytes))
@@ -179,7 +192,7 @@ internal sealed class ConfigurationStore
             return $"format version {version}";
         }
 
-        // The first one that is of a newer format: what is behind it needn't be looked at.
+        // Stop at the first configuration of a newer format. The rest need not be read.
         var reader = new FrameReader(bytes[16..^8]);
         try
         {
@@ -194,7 +207,7 @@ internal sealed class ConfigurationStore
         }
         catch (InvalidDataException)
         {
-            // Not as it says it is: damage.
+            // The file is damaged, not newer.
         }
 
         return null;

@@ -1,12 +1,15 @@
 namespace RaftCluster.Node.Consensus.Elections;
 
-/// <summary>Something that goes on beside everything else, from its start until it is done or the node stops.</summary>
+/// <summary>
+/// The base class of a background task of consensus, which runs from <see cref="Start"/> until it finishes or the node
+/// stops. An unexpected exception in it ends the node.
+/// </summary>
 internal abstract class Background(string name) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Begins.</summary>
+    /// <summary>Starts the task.</summary>
     public void Start() => _running = BackgroundTasks.RunAsync(name, OnFailure.EndNode, RunAsync, _stopping.Token);
 
     /// <inheritdoc/>
@@ -19,7 +22,7 @@ internal abstract class Background(string name) : IAsyncDisposable
         }
     }
 
-    /// <summary>What it does.</summary>
+    /// <summary>The task's work.</summary>
     /// <param name="token">Cancelled when the node stops.</param>
     protected abstract Task RunAsync(CancellationToken token);
 }

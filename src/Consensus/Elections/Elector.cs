@@ -7,8 +7,9 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// Carries out what <see cref="ElectionRules"/> decide: it has their lock, their timer and their connections, and
-/// decides nothing itself.
+/// Runs elections by carrying out what <see cref="ElectionRules"/> decide. The rules are pure logic; this class
+/// supplies their lock, their timer and the connections to the voters, and decides nothing itself. A <see cref="Poll"/>
+/// is one round of requests to the other voters.
 /// </summary>
 internal sealed partial class Elector(
     ElectionRules rules,
@@ -22,7 +23,8 @@ internal sealed partial class Elector(
     ILogger logger) : ICandidate, IAsyncDisposable
 {
     /// <summary>
-    /// A leader's own round may say that it leads, at the very moment at which it is asked to let go.
+    /// A vote is retried, because a leader's own heartbeat round may confirm its leadership just as it is asked to step
+    /// down.
     /// </summary>
     private const int MostTries = 5;
 
@@ -30,7 +32,7 @@ internal sealed partial class Elector(
 
     private readonly CancellationTokenSource _stopping = new();
 
-    // The gate guards the rules, their polls, and all that follows.
+    // The lock guards the rules, their polls, and the fields below.
     private readonly Lock _gate = new();
     private ITimer? _timer;
     private Poll? _asked;
@@ -46,13 +48,15 @@ internal sealed partial class Elector(
         set => Tell(() => rules.IsDrained = value);
     }
 
-    /// <summary>What other nodes have told this one about the history.</summary>
+    /// <summary>
+    /// The minimum that a candidate needs for this node's vote, from what other nodes have reported about the history.
+    /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
     /// <inheritdoc cref="ElectionRules.Refusal"/>
     public string? Refusal => Tell(() => rules.Refusal(View));
 
-    /// <summary>What the other voters said last, for people.</summary>
+    /// <summary>The last responses of the other voters, as text for operators.</summary>
     public string LastAnswers => Tell(() => _lastAnswers);
 
     private NodeView View
@@ -76,24 +80,26 @@ internal sealed partial class Elector(
         }
     }
 
-    /// <summary>Begins to watch the leader.</summary>
+    /// <summary>Starts to monitor the leader.</summary>
     public void Start()
     {
         Tell(() => _timer = time.CreateTimer(_ => Look(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
         Look();
     }
 
-    /// <summary>Something has changed: takes the steps that the rules want, up to a wait.</summary>
+    /// <summary>
+    /// Takes the steps that the rules require, until they say to wait. Called after any change of state.
+    /// </summary>
     public void Look()
     {
-        // Forgetting a leader calls back here, from within the gate.
+        // Forgetting a leader calls this method again while the lock is held.
         while (!_gate.IsHeldByCurrentThread && NextPoll() is { } poll)
         {
             Ask(poll);
         }
     }
 
-    /// <summary>An operator wants this node to stand, or wants it no longer.</summary>
+    /// <summary>Records that an operator wants this node to campaign, or no longer does.</summary>
     public void Call(bool isCalled)
     {
         Tell(() => rules.IsCalled = isCalled);
@@ -188,7 +194,7 @@ internal sealed partial class Elector(
     {
         lock (_gate)
         {
-            // On another thread: the caller may be a round of the leadership that is to end.
+            // Step down on another thread, because the caller may be a heartbeat round of the leadership that must end.
             if (_timer is not null && _steppingDown.IsCompleted)
             {
                 _steppingDown = Begin(() => raft.StepDownAsync(term));
@@ -221,7 +227,7 @@ internal sealed partial class Elector(
         }
     }
 
-    /// <summary>Takes steps until the rules wait, or want a poll sent, which happens outside the gate.</summary>
+    /// <summary>Takes steps until the rules wait or need a poll. The caller sends the poll outside the lock.</summary>
     private Poll? NextPoll()
     {
         lock (_gate)
@@ -283,7 +289,7 @@ internal sealed partial class Elector(
         var ballot = Ballot.Unreachable;
         try
         {
-            // Requests must not pile up before a voter that hangs: a later poll takes their place.
+            // Requests must not pile up for a voter that hangs, so a later poll replaces them.
             if (peers.Find(voter) is { } peer
                 && await peer.AskVoterAsync(poll.Request, () => Tell(() => _asked == poll), _stopping.Token)
                     .ConfigureAwait(false) is { } reply)
@@ -297,7 +303,7 @@ internal sealed partial class Elector(
         }
         catch (OperationCanceledException)
         {
-            return; // The node stops.
+            return; // The node is stopping.
         }
 
         lock (_gate)
@@ -332,7 +338,7 @@ internal sealed partial class Elector(
     {
         while (true)
         {
-            // A leader's request may cut the log between the two questions.
+            // A leader's request may truncate the log between the two reads.
             var last = log.LastIndex;
             if (log.TermAt(last) is { } term)
             {

@@ -4,23 +4,23 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// Finds out that a leader's process has ended before the election timeout says so: the system closes a dead process's
-/// connections, and refuses new ones at its address. Only that refusal counts; a connection can break for many reasons,
-/// and an address that doesn't answer may have a leader behind it.
+/// Detects that the leader's process has ended, sooner than the election timeout would. The operating system closes a
+/// dead process's connections and refuses new ones at its address. Only a refused connection counts as proof: a
+/// connection can break for many reasons, and a silent address may still have a leader behind it.
 /// </summary>
 internal sealed partial class FailureDetector(
     LeaderContact contact, PeerTable peers, ConsensusOptions options, Action<string> found, TimeProvider time,
     ILogger logger)
     : IDisposable
 {
-    /// <summary>A process that is being taken apart still accepts connections for a moment.</summary>
+    /// <summary>The pause between probes. A process that is exiting still accepts connections for a moment.</summary>
     private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan _longestTry = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _stopping = new();
 
-    /// <summary>A node's connection for entries has ended.</summary>
+    /// <summary>Called when a node's replication connection has closed. Probes that node if it is the leader.</summary>
     public void Look(string other)
     {
         if (contact.Last == other && peers.Find(other) is { Link: { } link } peer)
@@ -36,7 +36,7 @@ internal sealed partial class FailureDetector(
     {
         try
         {
-            // Later than that the silence speaks for itself.
+            // After an election timeout, the ordinary timer detects the failure.
             using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
             while (await IsUnsureAsync(leader, link, either.Token).ConfigureAwait(false))
@@ -46,7 +46,7 @@ internal sealed partial class FailureDetector(
         }
         catch (OperationCanceledException)
         {
-            // Nobody knows.
+            // The result is unknown.
         }
     }
 
@@ -56,7 +56,7 @@ internal sealed partial class FailureDetector(
         limit.CancelAfter(_longestTry);
         try
         {
-            // One that answers and proves nothing may be on its way out, or have been started again.
+            // A node that responds without confirming its leadership may be exiting, or may have restarted.
             return await link.ConfirmAsync(limit.Token).ConfigureAwait(false) is null && contact.Last == leader.Id;
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)

@@ -8,15 +8,16 @@ using RaftCluster.Node.Consensus.Writes;
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// Gives the leadership to another node. While writes go on, it is waited for until it is near; then nothing new is taken,
-/// what is under way is committed, and once the other has all of it, it is told to stand. This node leads until it is
-/// voted out: when the other node fails, nothing has happened, and writes go on here.
+/// Transfers the leadership to another voter, the successor. First the leader waits, still accepting writes, until the
+/// successor has nearly caught up. Then it pauses new writes, commits those in flight, waits until the successor has
+/// the whole log, and tells it to campaign. This node leads until it is voted out, so if the successor fails, writes
+/// simply resume here.
 /// </summary>
 /// <param name="raft">This node.</param>
 /// <param name="log">Its log.</param>
 /// <param name="peers">The voters, this node among them.</param>
-/// <param name="proposer">Takes the writes.</param>
-/// <param name="leaders">Tells who leads.</param>
+/// <param name="proposer">Accepts the writes.</param>
+/// <param name="leaders">Reports who leads.</param>
 /// <param name="leaderTerm">The term that this node leads, or led, in.</param>
 /// <param name="options">The time limits.</param>
 internal sealed class HandOver(
@@ -27,7 +28,7 @@ internal sealed class HandOver(
 
     /// <summary>Hands over to one node.</summary>
     /// <param name="id">Its id.</param>
-    /// <param name="cancellation">Ends the wait for its turn, and for the other node to come near.</param>
+    /// <param name="cancellation">Cancels the wait for an earlier transfer, and for the successor to catch up.</param>
     public async ValueTask<LeadershipResult> ToAsync(string id, CancellationToken cancellation)
     {
         if (peers.FirstOrDefault(peer => peer.Member.Id == id) is not { } heir)
@@ -44,7 +45,7 @@ internal sealed class HandOver(
         }
     }
 
-    /// <summary>Hands over to the node that has the most of the log, or to the next when that one can't.</summary>
+    /// <summary>Hands over to the voter with the longest log, or to the next one if that fails.</summary>
     public async ValueTask<LeadershipResult> ToAnyAsync(CancellationToken cancellation)
     {
         using (await _one.TakeAsync(cancellation).ConfigureAwait(false))
@@ -95,7 +96,9 @@ internal sealed class HandOver(
         }
     }
 
-    /// <summary>No caller can cancel it: each step is bounded, and in between writes wait.</summary>
+    /// <summary>
+    /// Completes the transfer while writes are paused. It can't be cancelled; each step has a timeout.
+    /// </summary>
     private async ValueTask<LeadershipResult> ToReadyAsync(PeerMember heir, long term)
     {
         var id = heir.Member.Id;
@@ -123,7 +126,8 @@ internal sealed class HandOver(
         }
         catch (PeerUnavailableException)
         {
-            // It may have heard the order, and the answer be lost: what follows shows.
+            // The successor may have received the order although its response was lost. The outcome of the election
+            // decides.
         }
 
         return await OutcomeAsync(heir.Member, heir.Link!).ConfigureAwait(false);
@@ -151,7 +155,10 @@ internal sealed class HandOver(
         }
     }
 
-    /// <summary>Elected is not yet serving: who can prove that it leads has committed something of its own term.</summary>
+    /// <summary>
+    /// Waits until the elected successor can serve requests. A leader that can confirm a read index has committed an
+    /// entry of its own term.
+    /// </summary>
     private static async ValueTask ServesAsync(IPeerLink link, CancellationToken limit)
     {
         try
@@ -160,7 +167,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            // It leads, and is slow.
+            // The successor leads, but is slow.
         }
     }
 

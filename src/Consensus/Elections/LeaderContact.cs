@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// When this node last heard a leader. A request counts as hearing for as long as the node works on it: a slow disk is
-/// no silence. Every append passes here, so it takes no lock.
+/// Tracks when this node last heard from a leader, for the election timeout. A request counts as contact for as long as
+/// this node processes it, so that a slow disk is not mistaken for a silent leader. Every append passes here, so it
+/// takes no lock.
 /// </summary>
 /// <param name="time">The clock.</param>
 internal sealed class LeaderContact(TimeProvider time)
@@ -12,13 +13,15 @@ internal sealed class LeaderContact(TimeProvider time)
     private long _heardAt;
     private string? _last;
 
-    /// <summary>The name of the leader that was heard last; null before any was.</summary>
+    /// <summary>The name of the leader that this node last heard from; null if there was none.</summary>
     public string? Last => Volatile.Read(ref _last);
 
     /// <summary>The time since the node started.</summary>
     public TimeSpan Now => time.GetElapsedTime(_begunAt);
 
-    /// <summary>When a leader was last heard, counted from the start; null when none ever was.</summary>
+    /// <summary>
+    /// The time of the last contact with a leader, counted from the node's start; null if there was none.
+    /// </summary>
     public TimeSpan? HeardAt
     {
         get
@@ -32,14 +35,14 @@ internal sealed class LeaderContact(TimeProvider time)
         }
     }
 
-    /// <summary>The time since a leader was last heard; null when none ever was.</summary>
+    /// <summary>The time since the last contact with a leader; null if there was none.</summary>
     public TimeSpan? Heard => HeardAt is { } at ? Now - at : null;
 
-    /// <summary>A leader's request begins.</summary>
+    /// <summary>Called when a leader's request arrives.</summary>
     public void Begin() => Interlocked.Increment(ref _atWork);
 
-    /// <summary>It is answered.</summary>
-    /// <param name="leader">Who sent it; null when it was refused as an earlier leader's.</param>
+    /// <summary>Called when the request has been processed.</summary>
+    /// <param name="leader">The sender; null when the request was rejected because of its old term.</param>
     public void End(string? leader)
     {
         if (leader is not null)

@@ -4,8 +4,9 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// Watches the direction that heartbeats do not prove. A follower needs its own connections to the leader for writes
-/// and linearizable reads, so it tries them now and then. A leader that a majority can't call hands over.
+/// Checks that followers can connect to the leader; heartbeats prove only the opposite direction. A follower needs its
+/// own connections to the leader for writes and linearizable reads, so it probes them periodically. A leader to which a
+/// majority can't connect hands over the leadership.
 /// </summary>
 internal sealed partial class LeaderReach(
     ConsensusOptions options,
@@ -18,13 +19,15 @@ internal sealed partial class LeaderReach(
 {
     private const int FailuresInARow = 3;
 
-    /// <summary>The next leader may be no better, and each hand-over holds writes up.</summary>
+    /// <summary>
+    /// The minimum time between hand-overs. The next leader may be no better, and each hand-over delays writes.
+    /// </summary>
     private static readonly TimeSpan _betweenHandOvers = TimeSpan.FromMinutes(1);
 
     private volatile Failure? _failure;
     private long _handedOverAt;
 
-    /// <summary>Why this node can't call a leader; null when it can.</summary>
+    /// <summary>Why this node can't connect to the given leader; null when it can.</summary>
     public string? WhyNot(string? leader) =>
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == leader ? failure.Why : null;
 
@@ -74,7 +77,10 @@ internal sealed partial class LeaderReach(
         }
     }
 
-    /// <summary>Only voters that are a majority by themselves can elect one of their own without reaching this node.</summary>
+    /// <summary>
+    /// Hands over if a majority of the voters can't connect to this node. Fewer could not elect one of their own
+    /// without reaching it.
+    /// </summary>
     private async Task YieldIfUnreachableAsync(CancellationToken token)
     {
         var cutOff = peers.Others.Where(peer => peer.CannotCall && peer.LastContact < options.ElectionTimeout).ToList();

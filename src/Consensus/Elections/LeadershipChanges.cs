@@ -7,7 +7,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Elections;
 
-/// <summary>Changes who leads: on an operator's request, at a stop, or when this node's rows fail.</summary>
+/// <summary>
+/// Makes the deliberate changes of leader: hand-over, failover and draining on an operator's request, and resigning
+/// when the node stops or its row store fails.
+/// </summary>
 internal sealed partial class LeadershipChanges(
     ConsensusOptions options,
     PersistentLog persistent,
@@ -100,7 +103,8 @@ internal sealed partial class LeadershipChanges(
         {
             if (elector.IsDrained != drained)
             {
-                // First, so that it isn't elected again at once; and on the disk, so that a restart in between changes nothing.
+                // Set the flag before the hand-over, so that this node is not elected again at once. Store it on disk,
+                // so that it survives a restart in between.
                 storage.IsDrained = drained;
                 elector.IsDrained = drained;
                 Log.Drained(logger, drained ? "drained: it avoids leadership" : "no longer drained");
@@ -141,7 +145,10 @@ internal sealed partial class LeadershipChanges(
         }
     }
 
-    /// <summary>Ends the process over rows that can't be used, after another node has taken over: until then these rows serve no worse than before.</summary>
+    /// <summary>
+    /// Ends the process because the row store has failed, after trying to hand over the leadership. Until then, the
+    /// rows serve no worse than before.
+    /// </summary>
     public async Task FailAsync(StorageException failed, Action<int, string> stopOverRows)
     {
         using var expiry = new CancellationTokenSource(options.ElectionTimeout * 2, time);
@@ -151,13 +158,13 @@ internal sealed partial class LeadershipChanges(
         }
         catch (OperationCanceledException) when (expiry.IsCancellationRequested)
         {
-            // Nobody could, in time: it ends all the same.
+            // No node took over in time. The process ends anyway.
         }
 
         stopOverRows(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
     }
 
-    /// <summary>This node was elected. If it is drained, it hands over as soon as it can.</summary>
+    /// <summary>Called when this node was elected. If it is drained, it hands over as soon as it can.</summary>
     public void Elected()
     {
         if (elector.IsDrained)
@@ -174,9 +181,11 @@ internal sealed partial class LeadershipChanges(
         _disposing.Dispose();
     }
 
-    /// <summary>Leaves leading to the others as soon as one of them can: this node is drained, and leads only since nobody else did.</summary>
-    /// <param name="before">What it did about an earlier term.</param>
-    /// <param name="token">Ends it.</param>
+    /// <summary>
+    /// Hands over as soon as another node can lead. This node is drained, and leads only because no other node did.
+    /// </summary>
+    /// <param name="before">This method's task from an earlier term.</param>
+    /// <param name="token">Cancels the attempts.</param>
     private async Task LeaveLeadingAsync(Task before, CancellationToken token)
     {
         await before.ConfigureAwait(false);
@@ -193,11 +202,11 @@ internal sealed partial class LeadershipChanges(
         }
         catch (OperationCanceledException) when (token.IsCancellationRequested)
         {
-            // The node stops, or leads no more.
+            // The node is stopping, or no longer leads.
         }
     }
 
-    /// <summary>The leader, when it proves that it leads within an election timeout; null when nobody does.</summary>
+    /// <summary>The leader, if it confirms its leadership within an election timeout; otherwise null.</summary>
     private async ValueTask<Member?> LiveLeaderAsync(CancellationToken cancellation)
     {
         if (known.Leader is not { } leader)

@@ -4,8 +4,8 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// Keeps the connections open that an election needs, in both directions between any two nodes: to make them first would
-/// take longer than the election. Learners are prepared for as well: a promotion is no time to begin.
+/// Keeps the connections that an election needs open, in both directions between any two nodes, because opening them
+/// would take longer than the election itself. Learners are included, so that they are ready when they are promoted.
 /// </summary>
 internal sealed class ReadyLinks(PeerTable peers, ConsensusOptions options) : Background("peer links")
 {
@@ -17,7 +17,7 @@ internal sealed class ReadyLinks(PeerTable peers, ConsensusOptions options) : Ba
         var pause = options.ElectionTimeout < _longestPause ? options.ElectionTimeout : _longestPause;
         while (true)
         {
-            // Those of now: members come and go.
+            // Read the members in each round, because they can change.
             var links = peers.All.Select(peer => peer.Link).OfType<IPeerLink>();
             await Task.WhenAll(links.Select(link => link.PrepareAsync(token).AsTask())).ConfigureAwait(false);
             await Task.Delay(pause, token).ConfigureAwait(false);

@@ -3,11 +3,16 @@ using RaftCluster.Node.Consensus.Writes;
 
 namespace RaftCluster.Node.Consensus.Forwarding;
 
-/// <summary>Where the leader proposes what followers were asked for: all of a frame together, each transaction decided by itself.</summary>
+/// <summary>
+/// Proposes, on the leader, the transactions that a follower has forwarded in one frame. They are submitted together,
+/// and each is decided separately.
+/// </summary>
 internal static class ForwardedProposals
 {
-    /// <summary>Proposes what is in a frame.</summary>
-    /// <returns>For each batch what became of its transactions; null when none was taken.</returns>
+    /// <summary>Proposes the batches of one frame.</summary>
+    /// <returns>
+    /// For each batch, the outcomes of its transactions; null for a batch of which nothing was accepted.
+    /// </returns>
     public static async ValueTask<Proposal[]?[]> ProposeAsync(Proposer proposer, ProposalBatch[] batches, TimeProvider time)
     {
         using var limits = new Limits(time);
@@ -24,8 +29,9 @@ internal static class ForwardedProposals
     }
 
     /// <summary>
-    /// Frames have no word for a full disk. A batch that is refused whole comes again as a request, and gets the reason
-    /// then. An item among others may be sent again.
+    /// Frames can't express a full disk. If that rejected the whole batch, the result is null: the follower then
+    /// forwards the request itself, and gets the reason. A single rejected item is reported as overloaded, so it may be
+    /// retried.
     /// </summary>
     private static Proposal[]? WithoutRefusalsForRoom(Proposal[] answers)
     {
@@ -39,7 +45,7 @@ internal static class ForwardedProposals
             : Array.ConvertAll(answers, static one => one is Proposal.NoRoom ? new Proposal.Overloaded() : one);
     }
 
-    /// <summary>One limit for all batches that may wait as long: most of a frame's may.</summary>
+    /// <summary>Shares one timeout among all batches with the same wait, which is most batches of a frame.</summary>
     private sealed class Limits(TimeProvider time) : IDisposable
     {
         private readonly Dictionary<TimeSpan, CancellationTokenSource> _sources = [];

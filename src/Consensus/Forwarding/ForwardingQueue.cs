@@ -2,12 +2,17 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Forwarding;
 
-/// <summary>What waits for one leader, and the one frame that is under way to it.</summary>
-/// <param name="to">The way to the leader.</param>
-/// <param name="mostWaiting">The most bytes that may wait; more are refused as overloaded.</param>
+/// <summary>
+/// The batches of transactions that a follower is forwarding to one leader. At most one frame is in flight; batches
+/// that arrive meanwhile share the next one.
+/// </summary>
+/// <param name="to">The connection to the leader.</param>
+/// <param name="mostWaiting">The maximum bytes that may wait; more are rejected as overloaded.</param>
 internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
 {
-    /// <summary>The most bytes of transactions in a frame, and of a request's that travel this way.</summary>
+    /// <summary>
+    /// The maximum bytes of transactions in a frame. A larger batch is not forwarded through this queue.
+    /// </summary>
     private const long MostPerFrame = 8 << 20;
 
     private readonly Lock _gate = new();
@@ -18,7 +23,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
 
     public IPeerLink To => to;
 
-    /// <summary>Ends the wait for a frame's response, when another leader is known.</summary>
+    /// <summary>Returns a token that cancels the wait for a frame's response when another leader is known.</summary>
     public Func<CancellationToken> WhenReplaced { get; init; } = static () => CancellationToken.None;
 
     /// <summary>See <see cref="ProposalForwarder.ProposeAsync"/>.</summary>
@@ -53,7 +58,10 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
         return await pending.Task.ConfigureAwait(false);
     }
 
-    /// <summary>Takes nothing more. What waits was never sent; what is under way is still answered, if an answer comes.</summary>
+    /// <summary>
+    /// Stops accepting batches. Queued ones are rejected unsent; those in flight still get their response, if one
+    /// comes.
+    /// </summary>
     public void Close()
     {
         lock (_gate)
@@ -134,7 +142,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long mostWaiting)
             }
         }
 
-        // The next frame goes out before this one's callers are woken: they may keep this thread for a while.
+        // Send the next frame before waking this one's callers, because they may occupy this thread for a while.
         Send();
         for (var at = 0; at < batches.Count; at++)
         {

@@ -2,7 +2,10 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Forwarding;
 
-/// <summary>A batch and who waits for its answers. Who waits no longer takes it out, unless it is on its way.</summary>
+/// <summary>
+/// A batch in a <see cref="ForwardingQueue"/>, and the task that its caller awaits. If the caller cancels, the batch is
+/// withdrawn, unless it was already sent.
+/// </summary>
 internal sealed class PendingBatch(ProposalBatch batch)
     : TaskCompletionSource<Proposal[]?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
@@ -17,10 +20,10 @@ internal sealed class PendingBatch(ProposalBatch batch)
     /// <summary>The bytes of its transactions.</summary>
     public long Bytes { get; } = batch.Transactions.Sum(transaction => (long)transaction.Length);
 
-    /// <summary>Takes it along: false when nobody waits for it any more.</summary>
+    /// <summary>Marks the batch as sent. Returns false if its caller has cancelled.</summary>
     public bool Take() => Interlocked.CompareExchange(ref _state, Sent, Waiting) == Waiting;
 
-    /// <summary>Nobody waits any more.</summary>
+    /// <summary>Ends the caller's wait. An unsent batch is rejected; the outcome of a sent one is unknown.</summary>
     public void GiveUp()
     {
         if (Interlocked.CompareExchange(ref _state, Left, Waiting) == Waiting)
@@ -33,6 +36,6 @@ internal sealed class PendingBatch(ProposalBatch batch)
         }
     }
 
-    /// <summary>The same answer for each of its transactions.</summary>
+    /// <summary>Completes the batch with the same result for each transaction.</summary>
     public void AnswerAll(Proposal answer) => TrySetResult([.. Enumerable.Repeat(answer, batch.Transactions.Count)]);
 }

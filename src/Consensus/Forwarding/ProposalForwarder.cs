@@ -4,29 +4,31 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Forwarding;
 
 /// <summary>
-/// A follower's way to have the leader propose something: the transactions travel without the requests that want them, and
-/// all that came while one frame was under way share the next.
+/// Forwards a follower's transactions to the leader over the peer connection, without the requests that they came from.
+/// All transactions that arrive while one frame is in flight share the next frame.
 /// </summary>
 internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement replacement, ConsensusOptions options)
 {
     private readonly Lock _gate = new();
     private ForwardingQueue? _queue;
 
-    /// <summary>Has the leader propose.</summary>
-    /// <param name="leader">Who leads, as this node knows.</param>
-    /// <param name="batch">What it is to propose.</param>
+    /// <summary>Has the leader propose a batch.</summary>
+    /// <param name="leader">The leader, as far as this node knows.</param>
+    /// <param name="batch">The transactions.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>
-    /// An answer for each transaction, in their order; null when it can't be done this way: then nothing was, and the request
-    /// itself may go to the leader.
+    /// A result for each transaction, in order. Null when the batch can't be forwarded like this: nothing was then
+    /// proposed, and the caller may forward the request itself.
     /// </returns>
     public ValueTask<Proposal[]?> ProposeAsync(Member leader, ProposalBatch batch, CancellationToken cancellation) =>
         peers.Find(leader.Id)?.Link is { TakesProposals: true } link
             ? QueueTo(link, leader).ProposeAsync(batch, cancellation)
             : ValueTask.FromResult<Proposal[]?>(null);
 
-    /// <summary>Lets go of what waits for a leader that leads no more: a frame that is under way to it may never be answered.</summary>
-    /// <param name="leader">Who leads now; null for nobody.</param>
+    /// <summary>
+    /// Closes the queue of a former leader, because a frame in flight to it may never get a response.
+    /// </summary>
+    /// <param name="leader">The current leader; null for none.</param>
     public void Look(Member? leader)
     {
         lock (_gate)

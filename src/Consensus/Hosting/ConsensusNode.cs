@@ -6,7 +6,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
-/// <summary>Agreement as the node uses it: the library's Raft over this project's log and transport, feeding a state machine.</summary>
+/// <summary>
+/// The entry point to consensus for the rest of the node: DotNext's Raft over this project's log and transport, feeding
+/// a state machine. It delegates each call to a component of <see cref="ConsensusParts"/>.
+/// </summary>
 public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
@@ -15,8 +18,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     private ConsensusNode(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time) =>
         (_options, _parts) = (options, new ConsensusParts(options, storage, stop, loggers, time));
 
-    /// <summary>Makes a node of what is on its disk.</summary>
-    /// <param name="options">What agreement needs to know.</param>
+    /// <summary>Creates a node from its storage.</summary>
+    /// <param name="options">The settings.</param>
     /// <param name="storage">The node's rows, log, term and vote; the caller disposes them after the node.</param>
     /// <param name="loggers">For the node's log lines.</param>
     /// <param name="time">The clock; the system's when null.</param>
@@ -48,7 +51,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     {
         get
         {
-            // In this order: a node that has a write has the configurations before it.
+            // Read in this order: a node that has a write also has the configurations before it.
             var isSettled = _parts.Revisions.Reached > 0 || LedTerm != 0;
             if (Core.Callers.Current is { OriginPrecedesWrites: true } configuration)
             {
@@ -74,7 +77,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>
     public Task<string> Removed => Core.Configurations.Removed;
 
-    /// <summary>The holders of the copies of leaderless tables.</summary>
+    /// <summary>The nodes that store the replicas of tables without a leader.</summary>
     internal ICopyHolders CopyHolders => _parts.Copies;
 
     internal RaftCore Core => _parts.Core;

@@ -8,7 +8,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
-/// <summary>Gives the core its rows, snapshots and connections, and starts and stops them in their order.</summary>
+/// <summary>
+/// Builds the consensus of a real node: adds the row store, snapshots and network connections to
+/// <see cref="RaftCore"/>, and starts and stops them in the right order.
+/// </summary>
 internal sealed partial class ConsensusParts : IAsyncDisposable
 {
     private readonly ApplyLoop _applying;
@@ -85,7 +88,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             failed => core.Changes.FailAsync(failed, stopOverRows),
             stopOverRows, options.Measures, time, logger);
 
-        // What the node and the other nodes ask.
+        // The components that serve this node and its peers.
         Copies = new VoterCopies(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
         Report = new StatusReport(
             options, log, votes, progress, configurations, core.Peers, core.Known, core.Proposer, core.Elector,
@@ -119,7 +122,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public PeerServer Server { get; }
 
-    /// <summary>Begins to follow, and to stand for election.</summary>
+    /// <summary>Starts to follow, and to take part in elections.</summary>
     public async Task StartAsync(CancellationToken token)
     {
         await Core.StartAsync(() => Server.Open(_service), token).ConfigureAwait(false);

@@ -3,10 +3,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
-/// <summary>Measures how far members are behind, by the log itself: each entry says when its leader made it.</summary>
+/// <summary>
+/// Measures how far a member is behind the leader, in entries, bytes and time. The time comes from the timestamp that
+/// the leader put in each entry.
+/// </summary>
 internal static class FollowerLags
 {
-    /// <summary>How many entries that concern consensus alone, and bear no time, are passed over.</summary>
+    /// <summary>
+    /// The maximum number of entries without a timestamp (those internal to consensus) that are skipped.
+    /// </summary>
     private const int MostPassed = 8;
 
     /// <summary>How far a member is behind.</summary>
@@ -22,13 +27,15 @@ internal static class FollowerLags
             : new FollowerLag(member, last - match, log.BytesFrom(match + 1), AgeOf(match + 1, last, log, now));
     }
 
-    /// <summary>What was cut off the log counts from the oldest entry that is left: the lag is at least that.</summary>
+    /// <summary>
+    /// The age of the first missing entry. If it was compacted, the oldest remaining entry gives a lower bound.
+    /// </summary>
     private static TimeSpan AgeOf(long first, long last, IRaftLog log, DateTimeOffset now)
     {
         var from = Math.Max(first, log.FirstIndex);
         for (var at = from; at <= Math.Min(last, from + MostPassed); at++)
         {
-            // One entry at a time, for the first comes whole, however long it is.
+            // Read one entry at a time. The first entry is always returned complete, whatever its size.
             if (log.Read(at, at, maximumBytes: 1) is not [var entry])
             {
                 break;

@@ -11,28 +11,31 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Hosting;
 
 /// <summary>
-/// The answering end: other nodes' connections, as Kestrel hands them over. A node of another cluster, or one that
-/// means another node, is refused by name; of several connections of one node for one channel only the newest counts,
-/// so that frames which waited in a broken one can't speak after it.
+/// The server side of the peer port: serves the connections of other nodes, which Kestrel hands over. It rejects, with
+/// a reason, a node of another cluster and one that wants to reach a different node. Of one node's connections for one
+/// channel, only the newest is served, so that frames delayed in a broken connection can't arrive after newer ones.
 /// </summary>
 internal sealed partial class PeerServer(
     PeerIdentity identity, CallerMembership callers, PeerClocks clocks, ConsensusOptions options, ILogger logger)
 {
-    /// <summary>Beyond so many names somebody makes them up, and all are told.</summary>
+    /// <summary>
+    /// The maximum number of rejected callers to remember. Beyond it the names are probably made up, and every
+    /// rejection is logged.
+    /// </summary>
     private const int MostRefused = 1000;
 
     private readonly ConcurrentDictionary<(string, PeerChannel), ConnectionContext> _newest = new();
     private readonly ConcurrentDictionary<string, string> _refused = new();
 #if CHAOS
-    // The guard that lets no old request in is taken away with the one in the log.
+    // These mutants disable the log's check against old requests, so this check is disabled too.
     private readonly bool _hearsOld = StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat) || StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast);
 #endif
     private volatile IPeerDuties? _duties;
 
-    /// <summary>Begins to answer. Connections that come before are refused, and come again.</summary>
+    /// <summary>Starts to serve. Earlier connections are rejected, and their nodes reconnect.</summary>
     public void Open(IPeerDuties duties) => _duties = duties;
 
-    /// <summary>Refuses whatever comes from now on.</summary>
+    /// <summary>Rejects whatever comes from now on.</summary>
     public void Close()
     {
         _duties = null;
@@ -138,7 +141,8 @@ internal sealed partial class PeerServer(
         }
         finally
         {
-            // A newer one of the same node proves that it lives.
+            // Report the disconnection only if no newer connection replaced this one. A newer one proves that the node
+            // is alive.
             if (_newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(place, connection))
                 && hello.Channel == PeerChannel.Entries)
             {
@@ -147,7 +151,10 @@ internal sealed partial class PeerServer(
         }
     }
 
-    /// <summary>Who is refused comes again and again: a reason is told once, until there is another one or it is let in.</summary>
+    /// <summary>
+    /// Whether to log a rejection. A rejected node keeps retrying, so a reason is logged once, until it changes or the
+    /// node is admitted.
+    /// </summary>
     private bool IsNews(string caller, string refusal)
     {
         if (_refused.GetValueOrDefault(caller) == refusal)
@@ -239,8 +246,8 @@ internal sealed partial class PeerServer(
         }
     }
 
-    /// <summary>The next frame, in memory of its own; null at the end of the connection.</summary>
-    /// <exception cref="InvalidDataException">It is no frame, or not whole.</exception>
+    /// <summary>Reads the next frame into a new buffer; null at the end of the connection.</summary>
+    /// <exception cref="InvalidDataException">The data is not a frame, or the frame is incomplete.</exception>
     internal static async ValueTask<ReceivedFrame?> ReadAsync(PipeReader input, CancellationToken token)
     {
         while (true)
@@ -299,5 +306,5 @@ internal sealed partial class PeerServer(
     }
 }
 
-/// <summary>A frame as it came: its body is read yet.</summary>
+/// <summary>A received frame whose body is not parsed yet.</summary>
 internal readonly record struct ReceivedFrame(FrameKind Kind, ReadOnlyMemory<byte> Body);

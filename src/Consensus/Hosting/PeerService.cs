@@ -6,7 +6,10 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
-/// <summary>Does what the other nodes ask of this one.</summary>
+/// <summary>
+/// Handles the requests that <see cref="PeerServer"/> receives from other nodes, by passing each to the responsible
+/// component.
+/// </summary>
 internal sealed class PeerService(
     ConsensusOptions options,
     RaftCore core,
@@ -32,7 +35,8 @@ internal sealed class PeerService(
     async ValueTask<Proposal[]?[]> IPeerDuties.ProposeAsync(ProposalBatch[] batches, CancellationToken token)
     {
         await core.Known.WaitWhileElectedAsync(token).ConfigureAwait(false);
-        // What still is taken without room, and what a refusal says, is decided where requests are.
+        // When a disk is low, accept no batch. The request layer decides which writes are still allowed, and words the
+        // rejection.
         return options.Room?.Invoke().IsLow == true || report.VotersWithoutRoom.Count > 0
             ? new Proposal[]?[batches.Length]
             : await ForwardedProposals.ProposeAsync(core.Proposer, batches, time).ConfigureAwait(false);

@@ -25,14 +25,17 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private readonly LearnerFeeds _feeds;
     private readonly MembershipKeeper _keeper;
 
-    /// <param name="options">What agreement needs to know.</param>
+    /// <param name="options">The settings.</param>
     /// <param name="storage">The node's disk.</param>
-    /// <param name="linkTo">Makes the way to another member. The first call comes at the start.</param>
+    /// <param name="linkTo">Creates the link to another member. It is first called when the core starts.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="chance">Gives numbers from 0 up to 1.</param>
+    /// <param name="chance">Returns random numbers from 0 up to 1.</param>
     /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line.</param>
     /// <param name="loggers">For the log lines.</param>
-    /// <remarks>Each part takes only what stands above it. Calls in the other direction are set at the end.</remarks>
+    /// <remarks>
+    /// Each component depends only on those created before it. Calls in the other direction are callbacks, set at the
+    /// end.
+    /// </remarks>
     public RaftCore(
         ConsensusOptions options,
         ICoreStorage storage,
@@ -113,10 +116,13 @@ internal sealed partial class RaftCore : IAsyncDisposable
         SetCallbacks(matches, logger);
     }
 
-    /// <summary>More is committed: whoever has the rows applies it, and advances <see cref="Progress"/>.</summary>
+    /// <summary>
+    /// Called when the commit index rises. The owner of the rows then applies the entries, and advances
+    /// <see cref="Progress"/>.
+    /// </summary>
     public Action? Committed { get; set; }
 
-    /// <summary>Makes what sends snapshots to a member; null where the log is never cut.</summary>
+    /// <summary>Creates the snapshot sender for a member; null where the log is never compacted.</summary>
     public Func<Member, IPeerLink, SnapshotSender>? SnapshotsTo { get; set; }
 
     public CommitProgress Progress { get; }
@@ -153,7 +159,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public LeadershipChanges Changes { get; }
 
-    /// <summary>Whoever has real connections starts it.</summary>
+    /// <summary>Started only by a host with real connections.</summary>
     public LeaderReach Reach { get; }
 
     public SetBackWatch SetBack { get; }
@@ -167,7 +173,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Changes the members, unless this node is handing over.</summary>
     public async ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
-        // Otherwise the first change would meet the one by which a new cluster gets its state version.
+        // Otherwise the first change would collide with the one that gives a new cluster its state version.
         if ((Versions.MayBeNew || Versions.IsUndecided)
             && !await Versions.BeginAsync(cancellation).ConfigureAwait(false))
         {
@@ -183,7 +189,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     {
         while (true)
         {
-            // Read first: the term that the recovery brings must be the one by which the request is judged.
+            // Read the stage first, so that the request is checked against the term that the recovery has learned.
             var recovery = Rebuild.Stage;
             var result = await HearAsync(leader, request, entries, token).ConfigureAwait(false);
             if (recovery != RecoveryStage.TermUnknown || knowsRecovery)
@@ -197,7 +203,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
                 };
             }
 
-            // An older leader counts every answer, so it gets none until this node may count.
+            // A leader of an older version counts every response, so it gets none until this node may count.
             await Rebuild.TermKnown.WaitAsync(token).ConfigureAwait(false);
         }
     }
@@ -211,9 +217,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
             : null;
     }
 
-    /// <summary>Begins to follow, and to stand for election.</summary>
-    /// <param name="listen">Lets the other nodes' requests in, before this node sends its own.</param>
-    /// <param name="token">Gives the start up.</param>
+    /// <summary>Starts to follow, and to take part in elections.</summary>
+    /// <param name="listen">Starts to accept the other nodes' requests, before this node sends its own.</param>
+    /// <param name="token">Cancels the start.</param>
     public async Task StartAsync(Action listen, CancellationToken token)
     {
         // A node that is being rebuilt always has peers, even if its log does not list them yet.
@@ -233,8 +239,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     }
 
     /// <summary>Stops following and leading.</summary>
-    /// <param name="close">Keeps the other nodes' requests out, once this node stands no more.</param>
-    /// <param name="token">Gives the stop up.</param>
+    /// <param name="close">Stops accepting the other nodes' requests, once this node no longer campaigns.</param>
+    /// <param name="token">Cancels the stop.</param>
     public async Task StopAsync(Action close, CancellationToken token)
     {
         await StopElectionsAsync().ConfigureAwait(false);
@@ -261,7 +267,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private async ValueTask<Result<ReplicationStatus>> HearAsync(
         string leader, AppendRequest request, LogEntry[] entries, CancellationToken token)
     {
-        // A deposed leader's request must not look like a leader's while it waits for its refusal.
+        // A deposed leader's request must not count as leader contact while it waits to be rejected.
         var (isCurrent, isHeard) = (request.Term >= _storage.Votes.Term, false);
         if (isCurrent)
         {
@@ -303,7 +309,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         await _ready.DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Lets the earlier parts call the later ones. None does before the start.</summary>
+    /// <summary>Sets the callbacks from earlier components to later ones. None is called before the start.</summary>
     private void SetCallbacks(VoterMatches matches, ILogger logger)
     {
         Versions.Change = ChangeUnlessPausedAsync;

@@ -8,7 +8,10 @@ using RaftCluster.Node.Consensus.Writes;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
-/// <summary>Tells how this node and the others stand.</summary>
+/// <summary>
+/// Builds the status and the metrics of this node and the other members from the components of consensus, for
+/// <see cref="IClusterStatus"/>.
+/// </summary>
 internal sealed class StatusReport(
     ConsensusOptions options,
     IRaftLog log,
@@ -120,7 +123,7 @@ internal sealed class StatusReport(
         }
     }
 
-    /// <summary>Counts another leader than before; nobody in between is no leader.</summary>
+    /// <summary>Counts a change of leader. A period without a leader is not a change.</summary>
     public void CountLeader(string? leader)
     {
         if (leader is not null && Interlocked.Exchange(ref _ledBy, leader) is var before && before != leader)
@@ -146,9 +149,23 @@ internal sealed class StatusReport(
         }
 
         var peer = peers.Find(member.Id);
-        var status = !leads ? new MemberStatus(configured, null, member == leader ? contact.Heard : null)
-            : peer is null ? new MemberStatus(configured, 0, null)
-            : new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress) { Room = peer.Room };
+        MemberStatus status;
+        if (!leads)
+        {
+            status = new MemberStatus(configured, null, member == leader ? contact.Heard : null);
+        }
+        else if (peer is null)
+        {
+            status = new MemberStatus(configured, 0, null);
+        }
+        else
+        {
+            status = new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress)
+            {
+                Room = peer.Room,
+            };
+        }
+
         return status with
         {
             StateVersion = peer?.Link is { StateVersion: > 0 and var said } ? said : null,

@@ -4,9 +4,9 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// A note beside the log's folder of an entry that was committed. The newest rows may be in memory only, so after a
-/// crash a node would take its last writes for uncommitted, and let a set-back majority replace them in silence.
-/// The note is not synced: an older one says less, and nothing wrong.
+/// A small file beside the log's folder that records a committed entry. The newest rows may be in memory only, so
+/// without it a node would regard its last writes as uncommitted after a crash, and let a rolled-back majority replace
+/// them silently. The file is not synced, because an older value is still true.
 /// </summary>
 /// <param name="disk">The disk.</param>
 /// <param name="folder">The data folder.</param>
@@ -20,7 +20,7 @@ internal sealed class CommitNote(IDisk disk, string folder)
     private readonly string _path = Path.Combine(folder, FileName);
     private long _written;
 
-    /// <summary>The noted index; 0 if the note is missing, torn or of another log.</summary>
+    /// <summary>The recorded index; 0 if the file is missing, torn or belongs to another log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public long Read(IRaftLog log)
     {
@@ -34,7 +34,7 @@ internal sealed class CommitNote(IDisk disk, string folder)
         return log.TermAt(index) == term ? index : 0;
     }
 
-    /// <summary>Notes a committed entry, unless it is the one that was noted last.</summary>
+    /// <summary>Records a committed entry, unless it is the one that was recorded last.</summary>
     public void Write(long index, long term)
     {
         if (index == _written)

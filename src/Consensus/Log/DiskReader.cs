@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>Reads a run of entries of one segment from the disk, each checked.</summary>
+/// <summary>Reads consecutive entries of one segment from the disk, and verifies their checksums.</summary>
 internal static class DiskReader
 {
     // Small enough to stay out of the large object heap; a longer record gets a buffer of its own.
@@ -11,7 +11,7 @@ internal static class DiskReader
     /// <param name="first">The first record's index.</param>
     /// <param name="offsets">Where the records are, of consecutive indexes.</param>
     /// <param name="end">Where the last one ends at the latest.</param>
-    /// <param name="budget">How many bytes of payloads are still wanted: less what was read.</param>
+    /// <param name="budget">The payload bytes that may still be read. It is reduced by what was read.</param>
     /// <param name="into">Receives the entries; when it is empty, the first one is read whatever its size.</param>
     /// <returns>Whether all of them were read.</returns>
     /// <exception cref="LogDamageException">A record is not what was written.</exception>

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>What an entry is to consensus.</summary>
+/// <summary>The kinds of log entries.</summary>
 public enum LogEntryKind : byte
 {
     /// <summary>A batch of transactions for the state machine.</summary>
@@ -9,7 +9,7 @@ public enum LogEntryKind : byte
     /// <summary>Nothing: a new leader's first entry, by which it commits in its own term.</summary>
     Empty = 1,
 
-    /// <summary>A membership of the cluster.</summary>
+    /// <summary>A cluster configuration: the list of members.</summary>
     Configuration = 2,
 }
 
@@ -17,13 +17,13 @@ public enum LogEntryKind : byte
 /// <param name="Index">Its index: 1 for the first.</param>
 /// <param name="Term">The term of the leader that made it: at least 1, never less than its predecessor's.</param>
 /// <param name="Kind">What it is.</param>
-/// <param name="Payload">What it says. Valid for as long as it is referenced (never a pooled buffer).</param>
+/// <param name="Payload">Its content. Valid for as long as it is referenced (never a pooled buffer).</param>
 public readonly record struct LogEntry(long Index, long Term, LogEntryKind Kind, ReadOnlyMemory<byte> Payload);
 
 /// <summary>
-/// The replicated log on this node's disk. Appending is quick and returns before the disk has it; whoever promises
-/// something waits for <see cref="SyncAsync"/>. Safe for many threads. An I/O error ends the process: it is never
-/// thrown to a caller, who could only guess what is on the disk.
+/// The replicated log on this node's disk. Appending is quick and returns before the entry is durable, so a caller must
+/// wait for <see cref="SyncAsync"/> before it acknowledges anything. Thread-safe. An I/O error ends the process and is
+/// never thrown to a caller, which could only guess what is on the disk.
 /// </summary>
 public interface IRaftLog : IAsyncDisposable
 {
@@ -42,40 +42,43 @@ public interface IRaftLog : IAsyncDisposable
     /// <summary>Appends a leader's own entry.</summary>
     /// <param name="term">The leader's term.</param>
     /// <param name="kind">What the entry is.</param>
-    /// <param name="payload">What it says; the log keeps it without copying, so it must never change again.</param>
+    /// <param name="payload">The content. The log keeps it without copying, so it must never change again.</param>
     /// <returns>Its index.</returns>
     long Append(long term, LogEntryKind kind, ReadOnlyMemory<byte> payload);
 
     /// <summary>
-    /// Takes a leader's entries, and completes when everything up to an index is on the disk. An entry that the log already holds with
-    /// the same term is skipped; at the first one with another term the log is cut there and goes on with the leader's. It is never
-    /// shortened otherwise. The caller's thread writes by itself unless another is at it, and so blocks for as long as the disk takes;
-    /// else he goes on on the thread that wrote, and should have little to do.
+    /// Stores a leader's entries on a follower, and completes when everything up to an index is on disk. An entry that
+    /// the log already has with the same term is skipped. At the first one with another term, the log is truncated and
+    /// continues with the leader's entries; it is never shortened otherwise. If no other thread is writing, the
+    /// caller's thread writes, and blocks for as long as the disk takes. Otherwise the continuation runs on the
+    /// writer's thread. Keep it short.
     /// </summary>
     /// <param name="entries">Entries with consecutive indexes, the first at most <see cref="LastIndex"/> + 1. Payloads are kept without copying.</param>
-    /// <param name="last">The last index wanted on the disk.</param>
+    /// <param name="last">The last index that must be on disk.</param>
     /// <param name="committed">The commit index: a conflict at or below it breaks an invariant and ends the process.</param>
     /// <returns>As <see cref="SyncAsync"/>.</returns>
     ValueTask<bool> StoreAsync(ReadOnlySpan<LogEntry> entries, long last, long committed);
 
     /// <summary>Completes when everything appended so far up to <paramref name="index"/> is on the disk. Many callers share one sync.</summary>
-    /// <param name="index">The last index wanted.</param>
+    /// <param name="index">The last index that must be on disk.</param>
     /// <returns>
-    /// False when the entry that stood at <paramref name="index"/> at the call was cut off before it was synced, or none
-    /// stood there: then it was cut off before the call.
+    /// False when the entry at <paramref name="index"/> was truncated before it was synced, or had already been
+    /// truncated before the call.
     /// </returns>
     ValueTask<bool> SyncAsync(long index);
 
     /// <summary>Reads entries, recent ones from memory, older ones from disk.</summary>
     /// <param name="first">From <see cref="FirstIndex"/> to <see cref="LastIndex"/>.</param>
-    /// <param name="last">The last index wanted, at least <paramref name="first"/>.</param>
+    /// <param name="last">The last index to read, at least <paramref name="first"/>.</param>
     /// <param name="maximumBytes">Stop before the payloads exceed this; the first entry comes in any case.</param>
-    /// <returns>What the log holds of it from <paramref name="first"/> on: nothing when that was cut off or dropped meanwhile.</returns>
+    /// <returns>
+    /// The entries from <paramref name="first"/> on; none if that entry was truncated or compacted meanwhile.
+    /// </returns>
     IReadOnlyList<LogEntry> Read(long first, long last, int maximumBytes);
 
     /// <summary>
-    /// Lets go of entries below <paramref name="index"/>, in whole files, soon: <see cref="FirstIndex"/> rises to the first
-    /// entry of the oldest file that holds anything else. The term of the entry before it stays known.
+    /// Discards the entries below <paramref name="index"/> soon, in whole files. <see cref="FirstIndex"/> rises to the
+    /// first entry of the oldest remaining file. The term of the entry before it stays known.
     /// </summary>
     /// <param name="index">At most <see cref="SyncedIndex"/> + 1.</param>
     void DropBefore(long index);
@@ -90,8 +93,8 @@ public interface IRaftLog : IAsyncDisposable
     long BytesFrom(long index);
 
     /// <summary>
-    /// Begins anew after a snapshot: lets go of everything, and goes on after <paramref name="index"/>. At once as readers
-    /// and appenders see it; a crash before the call completes leaves the old log or the new one.
+    /// Resets the log after a snapshot: discards all entries, and continues after <paramref name="index"/>. Readers and
+    /// appenders see the change at once. A crash before the call completes leaves either the old log or the new one.
     /// </summary>
     /// <param name="index">The snapshot's last index: committed, and not in this log with this term.</param>
     /// <param name="term">That entry's term.</param>
@@ -105,7 +108,9 @@ public interface IVoteStore : IDisposable
     /// <summary>The current term; 0 for a new node.</summary>
     long Term { get; }
 
-    /// <summary>Whom this node voted for in <see cref="Term"/>: an opaque name, empty for nobody.</summary>
+    /// <summary>
+    /// The candidate that this node voted for in <see cref="Term"/>, as an opaque name; empty for none.
+    /// </summary>
     ReadOnlyMemory<byte> VotedFor { get; }
 
     /// <summary>Replaces both at once: after a crash either the old pair or the new pair is read.</summary>

@@ -31,15 +31,17 @@ internal sealed class LogGoneException(string data) : LogDamageException(
     0,
     $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder")
 {
-    /// <summary>Says so.</summary>
+    /// <summary>The message for a missing log.</summary>
     public static string Describe(string data) =>
         $"{System.IO.Path.Combine(data, LogFolder.Name)} is empty or gone, though this node had a log: is its disk mounted?";
 }
 
-/// <summary>A newer version of this code wrote it. It is whole, and must not be taken for damage: nothing is set aside for it.</summary>
+/// <summary>
+/// The file was written by a newer version. It is intact and must not be treated as damaged, so nothing is set aside.
+/// </summary>
 /// <param name="path">The file.</param>
 /// <param name="offset">Where in it, in bytes.</param>
-/// <param name="what">What it has, in a few words.</param>
+/// <param name="what">The content that this version can't read, in a few words.</param>
 internal sealed class NewerFormatException(string path, long offset, string what) : LogDamageException(
     path,
     offset,

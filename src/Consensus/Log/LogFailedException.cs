@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// The log or the vote can't go on. In a node nobody sees it, for the process has ended; whoever passes a delegate of
-/// his own for fatal errors, and returns from it, finds every later call ending in this.
+/// The log or the vote store has failed for good. In a node this is never seen, because the process has ended. If a
+/// custom handler for fatal errors returns, every later call throws this exception.
 /// </summary>
 /// <param name="exitCode">One of <see cref="ExitCode"/>.</param>
 /// <param name="message">What happened and where.</param>

@@ -2,7 +2,7 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>Which exit code and message an exception of the log means.</summary>
+/// <summary>Maps an exception of the log to an exit code and a message.</summary>
 internal static class LogFaults
 {
     public static int CodeOf(Exception thrown) => thrown switch

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>Where each synced entry stands: the segments in order, whose runs follow each other without a gap. Guarded by the log's lock.</summary>
+/// <summary>
+/// Maps each synced entry's index to its segment and offset. The segments are in order, and their ranges of indexes
+/// follow each other without a gap. Guarded by the log's lock.
+/// </summary>
 internal sealed class LogIndex
 {
     private readonly List<Segment> _segments = [];
@@ -17,7 +20,7 @@ internal sealed class LogIndex
         _segments.Add(segment);
     }
 
-    /// <summary>An entry was written: it replaces what stood at and after its index.</summary>
+    /// <summary>Records a written entry, which replaces all entries at and after its index.</summary>
     public void Put(long index, Segment segment, uint offset)
     {
         CutFrom(index);
@@ -42,14 +45,14 @@ internal sealed class LogIndex
         }
     }
 
-    /// <summary>The segment in which <paramref name="index"/> lives; null when it is in none.</summary>
+    /// <summary>The segment that contains <paramref name="index"/>; null if there is none.</summary>
     public Segment? Find(long index)
     {
         var (low, high) = (0, _segments.Count - 1);
         while (low <= high)
         {
             var middle = (low + high) >>> 1;
-            // A segment whose entries were all replaced has no run to compare with: look at the next one that has.
+            // A segment whose entries were all replaced has no range to compare with, so use the next one that has.
             var probe = middle;
             while (probe < high && _segments[probe].Count == 0)
             {
@@ -74,7 +77,7 @@ internal sealed class LogIndex
         return null;
     }
 
-    /// <summary>Takes out every segment.</summary>
+    /// <summary>Removes and returns all segments.</summary>
     public IReadOnlyList<Segment> TakeAll()
     {
         Segment[] taken = [.. _segments];
@@ -119,10 +122,13 @@ internal sealed class LogIndex
         return bytes;
     }
 
-    /// <summary>Whether <see cref="TakeBefore"/> would take anything.</summary>
+    /// <summary>Whether <see cref="TakeBefore"/> would remove anything.</summary>
     public bool HasBefore(long index) => CountBefore(index) > 0;
 
-    /// <summary>Takes out the oldest segments in which nothing at or after <paramref name="index"/> lives; never the newest one.</summary>
+    /// <summary>
+    /// Removes and returns the oldest segments that have no entry at or after <paramref name="index"/>; never the
+    /// newest segment.
+    /// </summary>
     public IReadOnlyList<Segment> TakeBefore(long index)
     {
         var count = CountBefore(index);

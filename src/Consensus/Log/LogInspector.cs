@@ -12,23 +12,28 @@ public abstract record LogFinding(string File, long Offset)
     /// <param name="Sequence">The segment's number.</param>
     /// <param name="BaseIndex">The log's last index when the segment began.</param>
     /// <param name="BaseTerm">Its term.</param>
-    /// <param name="BeginsAnew">Whether the log begins anew here, behind a snapshot: everything before is void.</param>
+    /// <param name="BeginsAnew">
+    /// Whether the log was reset here after a snapshot, which makes all earlier segments void.
+    /// </param>
     public sealed record SegmentBegins(string File, long Sequence, long BaseIndex, long BaseTerm, bool BeginsAnew) : LogFinding(File, 0);
 
-    /// <summary>A segment that is void, since the log begins anew in a later one: the next start removes it, whatever it holds.</summary>
+    /// <summary>
+    /// A segment that is void because the log was reset in a later one. The next start removes it, whatever it
+    /// contains.
+    /// </summary>
     /// <param name="File">The file's name.</param>
-    /// <param name="Since">The file in which the log begins anew.</param>
+    /// <param name="Since">The file in which the log was reset.</param>
     public sealed record Void(string File, string Since) : LogFinding(File, 0);
 
     /// <summary>An intact record.</summary>
     /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it begins.</param>
-    /// <param name="Entry">The entry: it replaces what stood at and after its index.</param>
+    /// <param name="Entry">The entry, which replaces all entries at and after its index.</param>
     /// <param name="PreviousTerm">The term of the entry before it.</param>
     /// <param name="Synced">Everything in this file before this offset was on the disk when the record was written.</param>
     public sealed record Written(string File, long Offset, LogEntry Entry, long PreviousTerm, long Synced) : LogFinding(File, Offset);
 
-    /// <summary>A note that everything before it was synced.</summary>
+    /// <summary>A marker that says that everything before it was synced.</summary>
     /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it is.</param>
     public sealed record Marked(string File, long Offset) : LogFinding(File, Offset);
@@ -38,7 +43,7 @@ public abstract record LogFinding(string File, long Offset)
     /// <param name="Offset">Where it begins.</param>
     public sealed record Torn(string File, long Offset) : LogFinding(File, Offset);
 
-    /// <summary>What was written there is not there any more. What follows in the file is not read.</summary>
+    /// <summary>Damaged data. The rest of the file is not read.</summary>
     /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it begins.</param>
     /// <param name="What">What is wrong.</param>
@@ -57,7 +62,7 @@ public static class LogInspector
         var segments = LogFolder.Segments(disk, folder);
         var begin = segments.LastOrDefault(sequence => BeginsAnew(disk, folder, sequence));
 
-        // Each segment's end stands in the next one's header, so one segment is always looked ahead.
+        // Each segment's end is recorded in the next one's header, so the scan reads one header ahead.
         (string Name, SegmentHeader Header)? waiting = null;
         foreach (var sequence in segments)
         {

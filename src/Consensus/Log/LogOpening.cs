@@ -2,12 +2,12 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>Makes a log that was read ready to be written on.</summary>
+/// <summary>Prepares a log for writing, after <see cref="LogRecovery"/> has read it at startup.</summary>
 internal static class LogOpening
 {
     private const int CopyBytes = 1 << 20;
 
-    /// <summary>Makes sure that what was read is on the disk, and finds the segment to go on in.</summary>
+    /// <summary>Makes sure that what was read is on the disk, and finds the segment in which to continue.</summary>
     /// <param name="disk">The disk.</param>
     /// <param name="folder">The log's folder.</param>
     /// <param name="recovered">What was read.</param>
@@ -41,7 +41,8 @@ internal static class LogOpening
             return new SegmentWriter(factory, last, recovered.End, terms.Last, terms.LastTerm, options);
         }
 
-        // What a crash left behind the end could be taken for records once new ones stand before it: go on elsewhere.
+        // Bytes that a crash left after the end could be mistaken for records once new ones precede them, so continue
+        // in a new segment.
         var next = factory.Begin(last, terms.Last, terms.LastTerm, recovered.End, 0);
         last.Trim();
         index.Add(next);
@@ -49,8 +50,8 @@ internal static class LogOpening
     }
 
     /// <summary>
-    /// Writes the last batch once more, as it is, and syncs it. It was read, but perhaps from the system's memory only;
-    /// and after a sync that failed, that memory may pass for clean, so that a sync alone would write nothing.
+    /// Rewrites the last batch unchanged, and syncs it. It may have been read from the page cache only. After a failed
+    /// sync, those pages may be marked clean, so a sync alone would write nothing.
     /// </summary>
     private static void WriteAgain(IDiskFile file, long from, long to)
     {

@@ -6,12 +6,12 @@ namespace RaftCluster.Node.Consensus.Log;
 /// <summary>
 /// One record of a segment: a header of <see cref="HeaderBytes"/>, the payload, zeros up to a multiple of 8. Checksums
 /// are seeded with the segment's salt and the record's own offset, so that neither a recycled file's old bytes, nor a
-/// copy of a record inside someone's payload, nor a write that went astray is ever taken for a record.
+/// copy of a record inside someone's payload, nor a misdirected write is ever mistaken for a record.
 /// </summary>
 /// <param name="Length">The payload's length in bytes.</param>
 /// <param name="Synced">Everything in this segment before this offset was on the disk when this record was written.</param>
 /// <param name="Kind">A <see cref="LogEntryKind"/>, or <see cref="Mark"/>.</param>
-/// <param name="Index">The entry's index: it replaces what stood at and after it.</param>
+/// <param name="Index">The entry's index. The entry replaces all entries at and after it.</param>
 /// <param name="Term">The entry's term.</param>
 /// <param name="PreviousTerm">The term of the entry before it.</param>
 internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, long Index, long Term, long PreviousTerm)
@@ -25,8 +25,8 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
     public const int MaximumLength = 1 << 30;
 
     /// <summary>
-    /// The kind of a record that is no entry: a note that everything before it was synced. It stands where the next
-    /// entry will be written.
+    /// The kind of a record that is not an entry, but marks everything before it as synced. The next entry overwrites
+    /// it.
     /// </summary>
     public const byte Mark = 255;
 
@@ -68,7 +68,7 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
             BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[40..]));
-        // What no writer writes is not a record, whatever its 32-bit checksum says.
+        // Values that the writer never produces mean that this is not a record, even if the 32-bit checksum matches.
         return record.Length is >= 0 and <= MaximumLength && record.Synced <= offset && source[21] == 0 && source[22] == 0 && source[23] == 0;
     }
 

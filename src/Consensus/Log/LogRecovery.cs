@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// Reads all segments at start, in order, each record checked: against its checksums, and against the index and the
-/// terms before it. Only the last segment may end in something unreadable, for only it was being written.
+/// Reads all segments at startup, in order, and checks each record against its checksums and against the index and term
+/// before it. Only the last segment may end in unreadable data, because only it was being written.
 /// </summary>
 internal sealed class LogRecovery
 {
@@ -19,16 +19,21 @@ internal sealed class LogRecovery
     /// <summary>The terms of all entries.</summary>
     public TermIndex Terms { get; private set; } = new(0, 0);
 
-    /// <summary>Segments that the log was begun anew after, the oldest first: to be removed.</summary>
+    /// <summary>The segments before the last reset of the log, oldest first. They are to be removed.</summary>
     public IReadOnlyList<Segment> Void { get; private set; } = [];
 
     /// <summary>Where the last segment's good records end.</summary>
     public long End { get; private set; }
 
-    /// <summary>The part of the last segment before this was proven to be on the disk; the rest may be in the system's memory only.</summary>
+    /// <summary>
+    /// The last segment is known to be on disk up to this offset. The rest may be in the page cache only.
+    /// </summary>
     public long ProvenEnd { get; private set; }
 
-    /// <summary>Whether bytes stand after <see cref="End"/> which must never be read as records, so that the segment can't be written on.</summary>
+    /// <summary>
+    /// Whether a torn write left bytes after <see cref="End"/>. They must never be read as records, so the segment
+    /// can't be appended to.
+    /// </summary>
     public bool IsTailSoiled { get; private set; }
 
     /// <summary>Reads the log in <paramref name="folder"/>.</summary>
@@ -119,7 +124,7 @@ internal sealed class LogRecovery
         }
         else
         {
-            // A mark stands where the next entry goes, so what is behind it is judged, and it is overwritten.
+            // A mark is where the next entry goes and will be overwritten, so the tail starts after it.
             var tail = scan.JudgeTail(marked ? at + LogRecord.HeaderBytes : at);
             Require(tail != TailKind.Damaged, segment.File, at, "an unreadable record before others that were written after it was synced", Terms.Last + 1);
             (End, ProvenEnd, IsTailSoiled) = (at, proven, tail == TailKind.Torn);
@@ -143,7 +148,8 @@ internal sealed class LogRecovery
             record.Index);
         if (record.Index <= Terms.Floor)
         {
-            // It replaces entries of segments that were dropped since: then all before it was dropped too.
+            // The record replaces entries of segments that have been dropped, so all entries before it were dropped
+            // too.
             Terms = new TermIndex(record.Index - 1, record.PreviousTerm);
         }
         else

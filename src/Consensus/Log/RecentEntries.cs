@@ -38,7 +38,7 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         First = Math.Min(First, index);
     }
 
-    /// <summary>Lets go of the oldest entries up to <paramref name="synced"/> until the rest fits.</summary>
+    /// <summary>Evicts the oldest entries, up to <paramref name="synced"/>, until the rest fits.</summary>
     public void Evict(long synced)
     {
         while (_bytes > maximumBytes && _count > 0 && First <= synced)

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// A segment file and the entries that live in it: one run of consecutive indexes, with four bytes of memory an entry.
-/// The run is guarded by the log's lock.
+/// One file of the log, and the offsets of its entries. The entries have consecutive indexes, and each costs four bytes
+/// of memory. The offsets are guarded by the log's lock.
 /// </summary>
 internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
 {
@@ -31,7 +31,7 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
     /// <summary>How many bytes of synced records it has.</summary>
     public long RecordBytes => End - SegmentHeader.RecordsBegin;
 
-    /// <summary>The first index that lives here; meaningless when <see cref="Count"/> is 0.</summary>
+    /// <summary>The first index in this segment; meaningless when <see cref="Count"/> is 0.</summary>
     public long First { get; private set; }
 
     public int Count => _offsets.Count;
@@ -59,10 +59,12 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
         }
     }
 
-    /// <summary>No more entries will come: gives back the memory that was kept for them.</summary>
+    /// <summary>Releases spare memory when no more entries will be added.</summary>
     public void Seal() => _offsets.TrimExcess();
 
-    /// <summary>Gives the room behind the records back to the disk. Only when the next segment's header says where they end.</summary>
+    /// <summary>
+    /// Frees the disk space after the records. Allowed only once the next segment's header says where they end.
+    /// </summary>
     public void Trim()
     {
         File.SetLength(End);

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// Makes segment files. One spare is kept ready, its room taken from the disk, so that a sync of records has no
-/// metadata to write. It becomes a segment only when its header is on the disk.
+/// Creates and removes the log's segment files. It keeps one preallocated spare file, so that syncing records writes no
+/// file metadata. The spare becomes a segment only when its header is on disk.
 /// </summary>
 internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOptions options, Func<ulong> salts, Action<Exception> failed)
     : IDisposable
@@ -15,13 +15,15 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
     private readonly string _sparePath = Path.Combine(folder, LogFolder.Spare);
     private Task<IDiskFile>? _spare;
 
-    /// <summary>Begins a segment after <paramref name="previous"/>, durably.</summary>
+    /// <summary>Creates the segment after <paramref name="previous"/>, durably.</summary>
     /// <param name="previous">The segment before it, all of whose records are synced; null for the first.</param>
     /// <param name="baseIndex">The log's last index.</param>
     /// <param name="baseTerm">The log's last term.</param>
     /// <param name="previousEnd">Where the records of <paramref name="previous"/> end.</param>
-    /// <param name="recordBytes">The room needed for records, whatever <see cref="SegmentedLogOptions.SegmentBytes"/> says.</param>
-    /// <param name="anew">Whether the log begins anew here: what earlier segments hold is void.</param>
+    /// <param name="recordBytes">
+    /// The space needed for records, even if it exceeds <see cref="SegmentedLogOptions.SegmentBytes"/>.
+    /// </param>
+    /// <param name="anew">Whether the log is reset here, which makes the earlier segments void.</param>
     public Segment Begin(Segment? previous, long baseIndex, long baseTerm, long previousEnd, int recordBytes, bool anew = false)
     {
         var header = new SegmentHeader(
@@ -47,10 +49,10 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         return new Segment(file, header, file.Length);
     }
 
-    /// <summary>Makes the next segment's file ready in the background, if that is wanted and not done yet.</summary>
+    /// <summary>Prepares the next segment's file in the background, if that is enabled and not done yet.</summary>
     /// <param name="zeroed">
-    /// Whether to write zeros through all of it: a first write into room that was only reserved costs the file system a
-    /// journal commit, which a small sync feels; but it doubles what is written, which a bulk copy feels.
+    /// Whether to fill the file with zeros. The first write into space that was only reserved costs a journal commit,
+    /// which slows small syncs. But zeroing doubles the bytes written, which slows bulk writes.
     /// </param>
     public void PrepareAhead(bool zeroed)
     {
@@ -61,14 +63,17 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         }
     }
 
-    /// <summary>Removes a dropped segment from the folder, durably: as the next spare if none is ready, and nobody reads it any more.</summary>
+    /// <summary>
+    /// Removes a dropped segment from the folder, durably. Its file becomes the spare if there is none and no reader
+    /// still uses it.
+    /// </summary>
     public void Remove(Segment segment)
     {
         var closed = segment.Release();
         if (closed && _spare is null && segment.Size == options.SegmentBytes)
         {
             disk.Rename(segment.File.Path, _sparePath);
-            disk.SyncFolder(folder); // Before the file is used again: its old name must not lead to a new header.
+            disk.SyncFolder(folder); // Before reuse: the old name must never refer to a new header.
             _spare = Task.FromResult(disk.Open(_sparePath, DiskOpen.ReadWrite));
         }
         else
@@ -82,7 +87,7 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
     {
         if (_spare is { } spare)
         {
-            // Its failure was reported where it happened; here it only must have ended.
+            // A failure was already reported. Here the task only has to finish.
             ((IAsyncResult)spare).AsyncWaitHandle.WaitOne();
             if (spare.IsCompletedSuccessfully)
             {
@@ -106,7 +111,7 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         }
         catch (Exception thrown)
         {
-            failed(thrown); // At once: the writer may not ask for the spare for hours.
+            failed(thrown); // Report at once: the writer may not need the spare for hours.
             throw;
         }
     }
@@ -116,14 +121,15 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         var file = disk.Open(_sparePath, DiskOpen.Create);
         if (file.Length == length)
         {
-            return file; // Left by an earlier run. Whatever it holds, no checksum of it fits a new salt.
+            return file; // Left by an earlier run. Its old records can't match a new salt.
         }
 
         file.SetLength(0);
         file.Allocate(length);
         if (zeroed)
         {
-            // Linux caches a file in pieces as long as the writes that made them, and each later sync goes through a whole piece.
+            // Write small blocks. Linux caches a file in units as large as the writes that made them, and each later
+            // sync processes a whole unit.
             var zeros = new byte[Math.Min(length, 64 << 10)];
             for (var at = 0; at < length; at += zeros.Length)
             {

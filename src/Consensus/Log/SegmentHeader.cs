@@ -4,26 +4,30 @@ using System.IO.Hashing;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// The first sector of a segment file: what the log was when this segment began. It is on the disk before the file gets
-/// its name, so a named segment without a readable header is damage, never a crash.
+/// The first sector of a segment file, which records the state of the log when the segment was created. It is on disk
+/// before the file gets its name, so a named segment without a readable header means damage, never a crash.
 /// </summary>
 /// <param name="Sequence">The segment's number, as in its file name: one more than its predecessor's.</param>
-/// <param name="Salt">A random number, mixed into every checksum of the segment: what an earlier user of the file left behind never matches.</param>
+/// <param name="Salt">
+/// A random number that is mixed into every checksum of the segment, so that old data in a recycled file never matches.
+/// </param>
 /// <param name="BaseIndex">The last index of the log when the segment began.</param>
 /// <param name="BaseTerm">The term of that entry; 0 when <paramref name="BaseIndex"/> is 0.</param>
 /// <param name="PreviousEnd">Where the preceding segment's records end; what follows there is void. 0 for the first segment.</param>
 /// <param name="PreviousSalt">The preceding segment's salt; 0 for the first segment.</param>
-/// <param name="BeginsAnew">Whether the log begins anew here, after <paramref name="BaseIndex"/>: whatever earlier segments hold is void.</param>
+/// <param name="BeginsAnew">
+/// Whether the log was reset here, to continue after <paramref name="BaseIndex"/>. Earlier segments are then void.
+/// </param>
 internal readonly record struct SegmentHeader(
     long Sequence, ulong Salt, long BaseIndex, long BaseTerm, long PreviousEnd, ulong PreviousSalt, bool BeginsAnew = false)
 {
     /// <summary>Where the records begin: one page, so that no record shares a page with the header.</summary>
     public const int RecordsBegin = 4096;
 
-    /// <summary>How much of it is used; the rest up to <see cref="RecordsBegin"/> means nothing.</summary>
+    /// <summary>The size of the header. The rest, up to <see cref="RecordsBegin"/>, is unused.</summary>
     public const int Bytes = 72;
 
-    // A reader that knows version 1 alone must not take what is void for the log: hence a version, not a flag.
+    // A reset is a new version, not a flag, so that a reader of version 1 can't mistake void segments for the log.
     private const int Version = 1;
     private const int VersionAnew = 2;
 
@@ -56,7 +60,7 @@ internal readonly record struct SegmentHeader(
     /// <summary>Reads a header.</summary>
     /// <param name="source">The file's beginning, at least <see cref="Bytes"/> when the file has them.</param>
     /// <param name="header">The header.</param>
-    /// <returns>Null, or what is wrong with it.</returns>
+    /// <returns>The error, or null.</returns>
     public static string? TryRead(ReadOnlySpan<byte> source, out SegmentHeader header)
     {
         header = default;

@@ -3,10 +3,10 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// Reads a segment's records in order, and judges what stands after the last good one. Every record names the offset
-/// up to which its segment was on the disk when it was written. So when something unreadable is followed anywhere by a
-/// record written after a sync that covered it, it was on the disk once, and is damaged; when not, it is what a crash
-/// left of the last, unfinished batch, of which the disk may have kept any part.
+/// Reads a segment's records in order, and classifies the bytes after the last good one. Every record states the offset
+/// up to which its segment was synced when it was written. If unreadable bytes are followed by a record whose sync
+/// covered them, they were once on disk and are damaged. Otherwise they are what a crash left of the last, unfinished
+/// batch, of which the disk may have kept any part.
 /// </summary>
 internal sealed class SegmentScan(IDiskFile file, ulong salt)
 {
@@ -31,7 +31,7 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
     public ReadOnlySpan<byte> Payload(long offset, in LogRecord record)
         => _window.Peek(offset, record.Size).Slice(LogRecord.HeaderBytes, record.Length);
 
-    /// <summary>Judges the bytes from <paramref name="offset"/> on, where no record can be read.</summary>
+    /// <summary>Classifies the bytes from <paramref name="offset"/> on, where no record can be read.</summary>
     /// <param name="offset">The first unreadable byte: a multiple of 8.</param>
     public TailKind JudgeTail(long offset)
     {
@@ -52,7 +52,7 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
     }
 }
 
-/// <summary>What stands after the last good record.</summary>
+/// <summary>What follows the last good record.</summary>
 internal enum TailKind
 {
     /// <summary>Nothing but zeros up to the end of the file.</summary>
@@ -61,6 +61,6 @@ internal enum TailKind
     /// <summary>Remains of a batch that was never reported as synced, or of the file's earlier use.</summary>
     Torn,
 
-    /// <summary>Something that was on the disk once.</summary>
+    /// <summary>Data that was synced once, and is now unreadable.</summary>
     Damaged,
 }

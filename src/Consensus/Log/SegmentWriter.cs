@@ -5,12 +5,14 @@ namespace RaftCluster.Node.Consensus.Log;
 /// <summary>Where an entry was written.</summary>
 internal readonly record struct Location(Segment Segment, uint Offset);
 
-/// <summary>Writes records behind each other, into segment after segment. Used by one thread.</summary>
+/// <summary>
+/// Appends records to the active segment, and starts a new segment when it is full. Used by one thread at a time.
+/// </summary>
 internal sealed class SegmentWriter
 {
     private const int BufferBytes = 1 << 20;
 
-    /// <summary>Below this many bytes a sync, the next segment is worth zeroing.</summary>
+    /// <summary>If the average sync is smaller than this, the next segment is worth zeroing.</summary>
     private const int SmallSync = 64 << 10;
 
     private readonly SegmentFactory _factory;
@@ -28,22 +30,25 @@ internal sealed class SegmentWriter
     private long _untold;
 
     /// <param name="factory">Makes segments.</param>
-    /// <param name="active">The segment to go on in.</param>
+    /// <param name="active">The segment to continue in.</param>
     /// <param name="end">Where its records end; everything before is on the disk.</param>
     /// <param name="lastIndex">The log's last index.</param>
     /// <param name="lastTerm">The log's last term.</param>
-    /// <param name="options">Who is told how long each sync of records took, and of how many bytes; and where it is noted how far the log was synced.</param>
+    /// <param name="options">
+    /// Supplies the callback for the duration and size of each sync, and the file that records how far the log is
+    /// synced.
+    /// </param>
     public SegmentWriter(SegmentFactory factory, Segment active, long end, long lastIndex, long lastTerm, SegmentedLogOptions options)
         => (_factory, _active, _end, _synced, _begunAt, _lastIndex, _lastTerm, _told, _note)
             = (factory, active, end, end, end, lastIndex, lastTerm, options.Synced, options.Note);
 
-    /// <summary>Takes a record into the buffer; it is on the disk after the next <see cref="Sync"/>.</summary>
+    /// <summary>Buffers a record. It is on disk after the next <see cref="Sync"/>.</summary>
     public Location Add(in LogEntry entry, long previousTerm)
     {
         var size = LogRecord.SizeOf(entry.Payload.Length);
         if (_end + size + LogRecord.HeaderBytes > _active.Size)
         {
-            Roll(size + LogRecord.HeaderBytes); // With room for the mark behind it.
+            Roll(size + LogRecord.HeaderBytes); // Leave space for the mark after it.
         }
 
         if (_buffered + size > _buffer.Length)
@@ -77,7 +82,7 @@ internal sealed class SegmentWriter
         }
         catch (Disk.DiskException) when (StateMachine.Mutant.Is(StateMachine.Mutant.ServeAfterDiskError))
         {
-            // As if nothing were.
+            // The mutant ignores the error.
         }
 #else
         _active.File.Sync();
@@ -98,13 +103,13 @@ internal sealed class SegmentWriter
 
         if (_buffer.Length > BufferBytes)
         {
-            _buffer = []; // A rare giant must not hold its memory for ever.
+            _buffer = []; // Release the buffer of a rare, very large record.
         }
     }
 
     /// <summary>
-    /// Notes behind the last record that it was synced. The note is not synced itself and the next record overwrites
-    /// it: where it is found, it turns the doubt about an unreadable last batch into certainty.
+    /// Writes a mark after the last record to say that it was synced. The mark is not synced itself, and the next
+    /// record overwrites it. If recovery finds it, an unreadable last batch is known to be damaged, not torn.
     /// </summary>
     public void Mark()
     {
@@ -113,7 +118,10 @@ internal sealed class SegmentWriter
         _active.File.Write(_end, mark);
     }
 
-    /// <summary>Begins a segment in which the log begins anew after <paramref name="index"/>, durably. What was written before is void.</summary>
+    /// <summary>
+    /// Durably starts a segment that resets the log, to continue after <paramref name="index"/>. All that was written
+    /// before is void.
+    /// </summary>
     /// <returns>The segment.</returns>
     public Segment BeginAnew(long index, long term)
     {

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Consensus.Log;
 
 public sealed partial class SegmentedLog
 {
-    // Guarded by the gate: what BeginAnewAsync asked of the writer, and the segments that are void since.
+    // Guarded by the lock: the reset that the writer has yet to perform, and the segments that it makes void.
     private readonly List<Segment> _void = [];
     private NewBeginning? _anew;
 
@@ -35,7 +35,10 @@ public sealed partial class SegmentedLog
         await anew.Done.Task.ConfigureAwait(false);
     }
 
-    /// <summary>The writer's part: the new beginning is on the disk before any entry after it, and before anything old is removed.</summary>
+    /// <summary>
+    /// The writer's part of a reset. The reset is on disk before any later entry, and before any old segment is
+    /// removed.
+    /// </summary>
     private void BeginAnewOnDisk(NewBeginning anew)
     {
         var segment = _writer.BeginAnew(anew.Index, anew.Term);
@@ -55,7 +58,7 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>A batch whose log was begun anew while it was being written: its segments are void too.</summary>
+    /// <summary>Discards a batch that was being written when the log was reset. Its segments are void too.</summary>
     private void Discard(List<Location> locations)
     {
         foreach (var (segment, _) in locations)

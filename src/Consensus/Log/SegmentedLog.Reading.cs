@@ -24,7 +24,9 @@ public sealed partial class SegmentedLog
         return entries;
     }
 
-    /// <summary>Takes entries from memory; or, when the next one is not there, finds where it and those after it are.</summary>
+    /// <summary>
+    /// Copies entries from memory. If the next entry is not in memory, locates it and its successors on disk instead.
+    /// </summary>
     /// <returns>What to read from the disk; null when everything is in <paramref name="entries"/>.</returns>
     private DiskRun? TakeRun(long next, long last, ref long budget, List<LogEntry> entries)
     {

@@ -7,12 +7,13 @@ public sealed partial class SegmentedLog
     private readonly Thread _thread;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // Used by whoever has the pen: the writer's thread while it does not wait, or who took it meanwhile.
+    // Used by the one thread that is writing: the writer thread, or a caller of StoreAsync while the writer thread
+    // waits.
     private readonly List<Location> _locations = [];
     private readonly List<SyncWaiter> _synced = [];
     private List<Pending> _batch = [];
 
-    // Guarded by the gate, as the fields of the other part are.
+    // Guarded by the lock, like the fields in SegmentedLog.cs.
     private bool _writerWaits;
     private bool _waitsForPulse;
     private bool _penIsOut;
@@ -22,7 +23,7 @@ public sealed partial class SegmentedLog
     private long _batches;
     private long _markedAfter = -1;
 
-    // The lowest index at which the log was cut while the batch that is being written was out of the lock.
+    // The lowest index at which the log was truncated while the current batch was being written outside the lock.
     private long _cutSinceTaken = long.MaxValue;
 
     private bool HasWork => _pending.Count > 0 || _stopping || _dropAsked || _anew is not null || _failure is not null;
@@ -35,7 +36,9 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>The writer's thread: take all that waits, write it, sync once, tell those who wait.</summary>
+    /// <summary>
+    /// The writer thread's loop: take all pending entries, write them, sync once, and complete the waiters.
+    /// </summary>
     private void WriteLoop()
     {
         try
@@ -75,7 +78,10 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Writes what waits on the caller's thread, which has taken the pen, and gives the pen back.</summary>
+    /// <summary>
+    /// Writes the batch on the caller's thread, which has taken over from the writer thread, and then hands writing
+    /// back.
+    /// </summary>
     private void WriteHere()
     {
         try
@@ -101,7 +107,7 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Writes the batch that was taken, syncs it, and tells those who wait.</summary>
+    /// <summary>Writes the batch that was taken, syncs it, and completes the waiters.</summary>
     private void WriteBatch()
     {
         if (_batch.Count == 0)
@@ -133,7 +139,7 @@ public sealed partial class SegmentedLog
 
     /// <summary>Waits for something to do and takes all of it.</summary>
     /// <param name="work">What is to be done.</param>
-    /// <param name="anew">What is to be done before the batch is written; null for nothing.</param>
+    /// <param name="anew">A reset to perform before the batch is written; null for none.</param>
     /// <returns>False when everything is done and the log is to be closed.</returns>
     private bool TakeBatch(out Work work, out NewBeginning? anew)
     {
@@ -164,7 +170,7 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Whoever has the pen takes what waits.</summary>
+    /// <summary>Moves the pending entries into the batch. Called by the thread that will write it.</summary>
     private void TakePending()
     {
         (_batch, _pending) = (_pending, _batch);
@@ -172,7 +178,9 @@ public sealed partial class SegmentedLog
         _batches++;
     }
 
-    /// <summary>The batch is on the disk: its entries can be read from there, and those who waited for them can go on.</summary>
+    /// <summary>
+    /// Called when the batch is on disk. Makes its entries readable from there, and collects their waiters.
+    /// </summary>
     private void Publish()
     {
         lock (_gate)
@@ -188,7 +196,7 @@ public sealed partial class SegmentedLog
                 _index.Put(_batch[i].Entry.Index, _locations[i].Segment, _locations[i].Offset);
             }
 
-            // Entries cut while they were being written are on the disk, but no more in the log.
+            // Entries that were truncated while they were being written are on disk, but no longer in the log.
             _index.CutFrom(_cutSinceTaken);
             Volatile.Write(ref _syncedIndex, Math.Min(_batch[^1].Entry.Index, _cutSinceTaken - 1));
             _recent.Evict(_syncedIndex);
@@ -204,8 +212,8 @@ public sealed partial class SegmentedLog
         {
             if (_dropBefore == 0 || _anew is not null || _cutSinceTaken != long.MaxValue)
             {
-                // A cut that is not on the disk yet: a segment that looks dead may be needed after a crash. Its
-                // record is pending, so this is asked again soon.
+                // While a truncation is not on disk, a segment that looks unused may be needed after a crash. The
+                // truncation's record is pending, so this method runs again soon.
                 return;
             }
 
@@ -220,7 +228,7 @@ public sealed partial class SegmentedLog
             }
         }
 
-        // The oldest first, each on the disk before the next, so that a crash leaves no gap between segments.
+        // Remove the oldest first, each durably before the next, so that a crash leaves no gap between segments.
         foreach (var segment in dropped)
         {
             _factory.Remove(segment);
@@ -237,7 +245,7 @@ public sealed partial class SegmentedLog
                 return;
             }
 
-            // Under the lock: nobody is told anything more, whatever the delegate does.
+            // Under the lock, so that nothing more is acknowledged, whatever the delegate does.
             _failure = LogFaults.Stop(_fatal, thrown);
             WakeWriter();
         }
@@ -274,10 +282,10 @@ public sealed partial class SegmentedLog
 
     private enum Work
     {
-        /// <summary>What waits.</summary>
+        /// <summary>Write the pending entries.</summary>
         Write,
 
-        /// <summary>A note that the last sync succeeded.</summary>
+        /// <summary>Write the mark that says that the last sync succeeded.</summary>
         Mark,
     }
 }

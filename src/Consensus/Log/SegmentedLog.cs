@@ -13,7 +13,7 @@ public sealed partial class SegmentedLog : IRaftLog
     private readonly SegmentedLogOptions _options;
     private readonly Action<int, string> _fatal;
 
-    // Guards all that follows. Held for memory work only, never across a disk call.
+    // Guards the fields below. It is never held across a disk call.
     private readonly object _gate = new();
     private readonly LogIndex _index;
     private TermIndex _terms;
@@ -44,7 +44,7 @@ public sealed partial class SegmentedLog : IRaftLog
     /// <inheritdoc/>
     public long SyncedIndex => Volatile.Read(ref _syncedIndex);
 
-    /// <summary>Opens the log in <paramref name="folder"/>, or begins one there. Reads and checks all of it.</summary>
+    /// <summary>Opens the log in <paramref name="folder"/>, or creates one there. Reads and checks all of it.</summary>
     /// <param name="folder">The folder, made when it is missing; also the <see cref="VoteStore"/>'s, which is opened first.</param>
     /// <param name="options">How to use disk and memory.</param>
     /// <param name="fatal">
@@ -124,7 +124,7 @@ public sealed partial class SegmentedLog : IRaftLog
 #if CHAOS
         if (writesHere && StateMachine.Mutant.Is(StateMachine.Mutant.AcknowledgeBeforeFlush))
         {
-            // A follower that syncs on this thread can't answer before that, however early it is told.
+            // A follower that syncs on this thread can't respond before the sync, however early its waiter completes.
             BackgroundTasks.Forget("log write", OnFailure.EndNode, Task.Run(WriteHere));
             return stored;
         }
@@ -188,7 +188,8 @@ public sealed partial class SegmentedLog : IRaftLog
         {
             disk.CreateFolder(folder);
 
-            // What an earlier process named or removed last may be so in the system's memory only, and is built upon now.
+            // An earlier process's last renames and deletions may be in the page cache only, and this one depends on
+            // them.
             disk.SyncFolder(folder);
             SegmentedLog? log = null;
             var factory = new SegmentFactory(disk, folder, options, salts, failure => log?.Fail(failure));
@@ -227,8 +228,8 @@ public sealed partial class SegmentedLog : IRaftLog
         : index <= _syncedIndex ? new ValueTask<bool>(true)
         : _waiters.Add(index, onWriter).Task;
 
-    /// <summary>Takes what the log lacks of a leader's entries.</summary>
-    /// <returns>Those who wait for entries that are gone; null for nobody.</returns>
+    /// <summary>Adds those of a leader's entries that the log lacks, and truncates conflicting ones.</summary>
+    /// <returns>The waiters for truncated entries; null for none.</returns>
     private List<SyncWaiter>? TakeNew(ReadOnlySpan<LogEntry> entries, long committed)
     {
         ThrowIfUnusable();
@@ -295,8 +296,10 @@ public sealed partial class SegmentedLog : IRaftLog
         Volatile.Write(ref _lastIndex, entry.Index);
     }
 
-    /// <summary>Cuts the log in memory; on the disk, the record that replaces the first cut entry will do it.</summary>
-    /// <returns>Those who wait for entries that are gone.</returns>
+    /// <summary>
+    /// Truncates the log in memory. On disk, the record that replaces the first truncated entry has the same effect.
+    /// </summary>
+    /// <returns>The waiters for truncated entries.</returns>
     private List<SyncWaiter> CutFrom(long index)
     {
         _index.CutFrom(index);

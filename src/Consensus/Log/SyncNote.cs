@@ -3,20 +3,22 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>How far a log was on the disk when a sync of it had returned.</summary>
+/// <summary>The position up to which a log was on disk when a sync returned.</summary>
 /// <param name="Sequence">The segment that was written last.</param>
 /// <param name="Salt">Its salt, which no other log's has.</param>
 /// <param name="End">Where its synced records ended.</param>
 internal readonly record struct SyncedUpTo(long Sequence, ulong Salt, long End);
 
 /// <summary>
-/// A note beside the log's folder of how far the log was synced. What is gone from the end of a log looks like a log that never was longer,
-/// and so does an older copy of it: the note tells them apart. It is not synced itself, so it costs a sync nothing; it may be older than
-/// the log, never newer.
+/// A small file beside the log's folder that records how far the log was synced. A log that lost its end, or an older
+/// copy of a log, looks like one that was never longer; this file reveals the difference. It is not synced itself, so
+/// it does not slow a sync. It may be older than the log, but never newer.
 /// </summary>
 /// <param name="disk">The disk.</param>
 /// <param name="folder">The data folder.</param>
-/// <param name="counts">Whether the log is the one that this node is to have: not while it is being mended.</param>
+/// <param name="counts">
+/// Whether the marker applies to the current log. It does not while the log is being repaired.
+/// </param>
 internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : IDisposable
 {
     /// <summary>Its name in the data folder.</summary>
@@ -30,8 +32,8 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
 
     private static ReadOnlySpan<byte> Magic => "RAFTSYNC"u8;
 
-    /// <summary>Reads the note of a data folder.</summary>
-    /// <returns>Null when there is none, or none that can be read: it says nothing then.</returns>
+    /// <summary>Reads the marker of a data folder.</summary>
+    /// <returns>Null when it is missing or unreadable.</returns>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static SyncedUpTo? Read(IDisk disk, string folder) =>
         SmallFile.Read(disk, Path.Combine(folder, FileName)) is { Length: >= Bytes } bytes
@@ -44,7 +46,7 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
                 BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32)))
             : null;
 
-    /// <summary>Removes the note, durably: the log begins anew.</summary>
+    /// <summary>Removes the marker durably, when the log is recreated.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static void Remove(IDisk disk, string folder)
     {
@@ -55,15 +57,15 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
         }
     }
 
-    /// <summary>Notes that records were synced, before anybody is told.</summary>
-    /// <exception cref="DiskException">The disk failed, and what must not be read again could not be removed.</exception>
+    /// <summary>Records that the log was synced, before any waiter is completed.</summary>
+    /// <exception cref="DiskException">The disk failed, and an obsolete marker could not be removed.</exception>
     public void Write(Segment segment, long end)
     {
         if (!counts())
         {
             if (!_isVoid)
             {
-                // What is acknowledged from here on the log that was lost does not have: it counts no more, should it come back.
+                // The lost log lacks what is acknowledged from now on, so it must not be trusted if it comes back.
                 Remove(disk, folder);
                 _isVoid = true;
             }
@@ -85,14 +87,14 @@ internal sealed class SyncNote(IDisk disk, string folder, Func<bool> counts) : I
         }
         catch (DiskException)
         {
-            // An older note says less, and nothing wrong: the log's own room was taken before, and it goes on.
+            // An older marker is still true. The log's own space was allocated earlier, so the log can continue.
         }
     }
 
-    /// <summary>Sees that a log that was read has what the note says.</summary>
+    /// <summary>Checks that a recovered log reaches as far as the marker says.</summary>
     /// <param name="last">Its last segment.</param>
     /// <param name="index">Its last index.</param>
-    /// <exception cref="LogDamageException">It lacks its end, or is another one.</exception>
+    /// <exception cref="LogDamageException">The log has lost its end, or is a different log.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>
     public void Check(Segment last, long index)
     {

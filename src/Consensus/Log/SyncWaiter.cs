@@ -2,7 +2,10 @@ using System.Threading.Tasks.Sources;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>One caller of <see cref="SegmentedLog.SyncAsync"/>, reused when he has his answer.</summary>
+/// <summary>
+/// One pending call of <see cref="SegmentedLog.SyncAsync"/>. It returns to its pool when the caller has read the
+/// result.
+/// </summary>
 internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
 {
     private ManualResetValueTaskSourceCore<bool> _core;
@@ -11,7 +14,7 @@ internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
     public long Target { get; set; }
 
     /// <summary>
-    /// Whether its caller goes on on the writer's thread. Otherwise elsewhere: who works long there holds up every other caller.
+    /// Whether the continuation runs on the writer's thread. A long continuation there delays every other caller.
     /// </summary>
     public bool OnWriter
     {
@@ -43,7 +46,7 @@ internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
         => _core.OnCompleted(continuation, state, token, flags);
 }
 
-/// <summary>Waiters to use again.</summary>
+/// <summary>A pool of idle waiters.</summary>
 internal sealed class SyncWaiterPool
 {
     private const int Most = 1024;

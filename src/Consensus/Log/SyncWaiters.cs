@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>Who waits for which index, ordered by index. Guarded by the log's lock; completed outside of it.</summary>
+/// <summary>
+/// The callers that wait for an index to be synced, ordered by index. Guarded by the log's lock; the waiters are
+/// completed outside it.
+/// </summary>
 internal sealed class SyncWaiters
 {
     private readonly SyncWaiterPool _pool = new();
@@ -11,7 +14,7 @@ internal sealed class SyncWaiters
     {
         var waiter = _pool.Rent(target);
         waiter.OnWriter = onWriter;
-        // Nearly always the highest so far, hence the end.
+        // The target is nearly always the highest so far, so search from the end.
         var at = _waiting.Count;
         while (at > _taken && _waiting[at - 1].Target > target)
         {
@@ -22,7 +25,7 @@ internal sealed class SyncWaiters
         return waiter;
     }
 
-    /// <summary>Moves those who wait for at most <paramref name="synced"/> into <paramref name="into"/>.</summary>
+    /// <summary>Moves the waiters for at most <paramref name="synced"/> into <paramref name="into"/>.</summary>
     public void TakeUpTo(long synced, List<SyncWaiter> into)
     {
         while (_taken < _waiting.Count && _waiting[_taken].Target <= synced)
@@ -37,7 +40,7 @@ internal sealed class SyncWaiters
         }
     }
 
-    /// <summary>Moves those who wait for at least <paramref name="index"/> into <paramref name="into"/>.</summary>
+    /// <summary>Moves the waiters for at least <paramref name="index"/> into <paramref name="into"/>.</summary>
     public void TakeFrom(long index, List<SyncWaiter> into)
     {
         while (_waiting.Count > _taken && _waiting[^1].Target >= index)

@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// The term of every index the log holds, and of the one before the first: as runs, for a term lasts for many entries.
-/// Guarded by the log's lock.
+/// The term of every index in the log, and of the one before the first. Terms are stored as runs, because a term lasts
+/// for many entries. Guarded by the log's lock.
 /// </summary>
 internal sealed class TermIndex
 {
@@ -53,7 +53,9 @@ internal sealed class TermIndex
         }
     }
 
-    /// <summary>Forgets what stands at and after <paramref name="index"/>, which is above <see cref="Floor"/>.</summary>
+    /// <summary>
+    /// Removes the indexes from <paramref name="index"/> on, which must be above <see cref="Floor"/>.
+    /// </summary>
     public void CutFrom(long index)
     {
         while (_runs[^1].First >= index)

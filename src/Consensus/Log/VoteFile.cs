@@ -4,19 +4,19 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>A term and whom this node voted for in it.</summary>
+/// <summary>A term, and the candidate that this node voted for in it.</summary>
 /// <param name="Sequence">How many were saved before it.</param>
 /// <param name="Term">The term.</param>
-/// <param name="VotedFor">An opaque name, empty for nobody.</param>
+/// <param name="VotedFor">An opaque name; empty for no vote.</param>
 internal readonly record struct Vote(long Sequence, long Term, ReadOnlyMemory<byte> VotedFor)
 {
-    /// <summary>The longest name.</summary>
+    /// <summary>The maximum length of the name, in bytes.</summary>
     public const int MaximumName = 64;
 }
 
 /// <summary>
-/// The vote file: the same content twice, a page apart, each copy in one sector. The second copy is written when the
-/// first is on the disk, so at any moment one of them is whole, and one of them may be damaged later without harm.
+/// The format of the vote file: two copies of the same content, a page apart, each in one sector. The second copy is
+/// written after the first is on disk. So one copy is intact at any moment, and later damage to one does no harm.
 /// </summary>
 internal static class VoteFile
 {
@@ -85,7 +85,7 @@ internal static class VoteFile
                 file.Path, 0, index: null, "neither copy of the term and vote can be read; a node that forgot its vote could vote twice in a term"),
         };
 
-    /// <summary>Checks, where no log is, that none is missing: a node that voted had one.</summary>
+    /// <summary>Called when there is no log. Checks that none was lost: a node that has voted had one.</summary>
     /// <exception cref="LogDamageException">This node has voted before.</exception>
     public static void RequireUnused(IDisk disk, string folder)
     {

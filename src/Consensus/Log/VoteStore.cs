@@ -4,8 +4,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// The term and vote in a small file beside the log's segments. A file that is missing next to a log with entries is
-/// damage, as is a log that is missing next to a used vote file: a node must not begin anew under its old name.
+/// Stores the term and the vote in a small file beside the log's segments. A missing vote file next to a log with
+/// entries counts as damage, and so does a missing log next to a used vote file: a node must not start empty under its
+/// old name.
 /// </summary>
 public sealed class VoteStore : IVoteStore
 {
@@ -14,7 +15,8 @@ public sealed class VoteStore : IVoteStore
     private readonly Lock _gate = new();
     private LogFailedException? _failure;
 
-    // Replaced when it is on the disk. Every answer names the term: who reads it must not wait for a disk that hangs.
+    // Replaced after the write is on disk. Every response includes the term, so readers must not wait for a disk that
+    // hangs.
     private volatile Saved _saved = new(default);
 
     private VoteStore(IDiskFile file, Action<int, string> fatal) => (_file, _fatal) = (file, fatal);
@@ -25,7 +27,10 @@ public sealed class VoteStore : IVoteStore
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> VotedFor => _saved.Vote.VotedFor;
 
-    /// <summary>Whether one of the two copies was unreadable or older at opening, and was written again from the other: after a crash, or a sign that the disk rots.</summary>
+    /// <summary>
+    /// Whether one of the two copies was unreadable or outdated at opening, and was rewritten from the other. That
+    /// follows a crash, or is a sign of a failing disk.
+    /// </summary>
     public bool WasMended { get; private set; }
 
     /// <summary>Opens the vote in <paramref name="folder"/>, or makes a new one there. To be called before <see cref="SegmentedLog.Open(string, SegmentedLogOptions, Action{int, string}?, bool)"/>.</summary>
@@ -116,7 +121,7 @@ public sealed class VoteStore : IVoteStore
             return;
         }
 
-        // The first segment without a first entry, though perhaps with a mark, is what a crash at the very beginning leaves.
+        // A crash during the first start leaves a first segment without entries, though perhaps with a mark.
         using var file = disk.Open(Path.Combine(folder, LogFolder.SegmentName(segments[0])), DiskOpen.Read);
         Span<byte> begin = stackalloc byte[LogRecord.HeaderBytes];
         var read = file.Read(SegmentHeader.RecordsBegin, begin);
@@ -136,7 +141,10 @@ public sealed class VoteStore : IVoteStore
         file.Sync();
     }
 
-    /// <summary>Reads the vote, and makes both copies agree before anybody acts on it: the one that was read may be in the system's memory only.</summary>
+    /// <summary>
+    /// Reads the vote, and rewrites both copies before it is used, because the one that was read may be in the page
+    /// cache only.
+    /// </summary>
     private void Load()
     {
         var (first, second) = VoteFile.ReadCopies(_file);
@@ -151,7 +159,7 @@ public sealed class VoteStore : IVoteStore
         _saved = new Saved(vote);
         if (first?.Sequence == second?.Sequence)
         {
-            // The second may have come as far as the system's memory only, when the process ended or its sync failed.
+            // The second copy may have reached only the page cache, if the process ended or its sync failed.
             WriteCopy(_file, vote, 0);
             WriteCopy(_file, vote, VoteFile.CopyDistance);
             return;
@@ -164,7 +172,7 @@ public sealed class VoteStore : IVoteStore
         WriteCopy(_file, vote, firstIsNewest ? 0 : VoteFile.CopyDistance);
     }
 
-    /// <summary>What is on the disk, in one piece.</summary>
+    /// <summary>The saved vote, boxed so that it can be replaced atomically.</summary>
     private sealed class Saved(Vote vote)
     {
         public Vote Vote { get; } = vote;

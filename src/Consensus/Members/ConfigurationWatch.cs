@@ -5,7 +5,10 @@ using RaftCluster.Node.Consensus.Raft;
 
 namespace RaftCluster.Node.Consensus.Members;
 
-/// <summary>Follows the configurations in the log: tells the library whom to count, and notices when this node is removed.</summary>
+/// <summary>
+/// Follows the configurations in the log: tells the Raft library which members vote, and detects when this node is
+/// removed.
+/// </summary>
 internal sealed class ConfigurationWatch(
     ConsensusOptions options,
     IRaftLog log,
@@ -19,13 +22,13 @@ internal sealed class ConfigurationWatch(
     private ClusterConfiguration? _adopted;
     private long _leaderCommit;
 
-    /// <summary>Completes when this node is certain that it is a member no more, with the reason.</summary>
+    /// <summary>Completes, with the reason, when this node is certain that it was removed.</summary>
     public Task<string> Removed => _removed.Task;
 
-    /// <summary>Sees that the members are those of the log's newest configuration.</summary>
+    /// <summary>Makes the members those of the log's newest configuration.</summary>
     public Task AdoptNewestAsync()
     {
-        // Asked after each request of a leader, and nearly always so already.
+        // This runs after each request of a leader, and there is rarely anything to do.
         var newest = configurations.Newest(log).Configuration;
         return ReferenceEquals(Volatile.Read(ref _adopted), newest) ? Task.CompletedTask : AdoptAsync(newest);
     }
@@ -51,7 +54,7 @@ internal sealed class ConfigurationWatch(
         }
     }
 
-    /// <summary>Another node says that this one is a member no more.</summary>
+    /// <summary>Called when another node reports that this one was removed.</summary>
     public void ToldRemoved(long index, string message)
     {
         if (index >= callers.Newest)
@@ -60,11 +63,11 @@ internal sealed class ConfigurationWatch(
         }
     }
 
-    /// <summary>A leader says how much it has committed.</summary>
+    /// <summary>Records the commit index that a leader has sent.</summary>
     public void HeardCommit(long index) => Volatile.Write(ref _leaderCommit, index);
 
-    /// <summary>Whether this node is a member no more by what is committed here.</summary>
-    /// <param name="reached">How much that is.</param>
+    /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
+    /// <param name="reached">This node's commit index.</param>
     /// <remarks>A node that catches up may pass an old removal, after which it was added again.</remarks>
     public void LookForRemoval(long reached)
     {
@@ -81,7 +84,7 @@ internal sealed class ConfigurationWatch(
     }
 
     /// <summary>
-    /// Whether this node has all that the cluster has committed. A leader's commit index tells that only once it is at
+    /// Whether this node has all that the cluster has committed. A leader's commit index shows that only once it is at
     /// an entry of the leader's own term: after a restart it may be as old as a snapshot.
     /// </summary>
     /// <param name="reached">This node's commit index.</param>

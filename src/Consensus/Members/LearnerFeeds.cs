@@ -7,14 +7,16 @@ using RaftCluster.Node.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// Sends the leader's committed entries to those whom the library does not know, since it counts everybody it knows: learners,
-/// and for a while those who were removed, so that they hear of it.
+/// Replicates the leader's committed entries to learners, and for a while to removed members so that they learn of
+/// their removal. The Raft library can't do this, because it counts every member that it knows as a voter.
 /// </summary>
 internal sealed class LearnerFeeds(
     RaftNode raft, PersistentLog persistent, IRaftLog log, CommitProgress progress, ConfigurationStore configurations, PeerTable peers,
     ConsensusOptions options, TimeProvider time) : IAsyncDisposable
 {
-    /// <summary>How long it is tried to tell a removed member that it is none; others tell it when it calls them.</summary>
+    /// <summary>
+    /// How long the leader tries to notify a removed member. After that, other nodes tell it when it calls them.
+    /// </summary>
     private static readonly TimeSpan _farewell = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -27,7 +29,9 @@ internal sealed class LearnerFeeds(
     private TaskCompletionSource _commit = NewSignal();
     private int _waiting;
 
-    /// <summary>Begins to feed whoever is to be fed and is not yet: called now and then, and when the members change.</summary>
+    /// <summary>
+    /// Starts a feed for each member that needs one and has none. Called periodically, and when the members change.
+    /// </summary>
     public void Look()
     {
         if (!raft.IsLeading || _stopping.IsCancellationRequested)
@@ -54,7 +58,7 @@ internal sealed class LearnerFeeds(
         }
     }
 
-    /// <summary>More is committed.</summary>
+    /// <summary>Called when the commit index rises.</summary>
     public void Wake()
     {
         if (Volatile.Read(ref _waiting) > 0)
@@ -63,7 +67,7 @@ internal sealed class LearnerFeeds(
         }
     }
 
-    /// <summary>These are members no more, or not at that address.</summary>
+    /// <summary>Called with the members that were removed or have changed their address.</summary>
     public void Left(IReadOnlyList<PeerMember> gone)
     {
         lock (_gate)
@@ -75,7 +79,7 @@ internal sealed class LearnerFeeds(
         CloseThoseDone();
     }
 
-    /// <summary>Closes the ways to those who left and have heard of it, or won't.</summary>
+    /// <summary>Closes the links to former members that need no notification any more, or can't get one.</summary>
     public void CloseThoseDone()
     {
         foreach (var (peer, since) in _leaving)
@@ -122,14 +126,14 @@ internal sealed class LearnerFeeds(
 
                 if (fed != LearnerProgress.Part)
                 {
-                    // The next entry wakes it; silence is broken as often as by the library.
+                    // The next commit wakes the feed. Otherwise it sends heartbeats as often as the library does.
                     await WaitAsync(fed == LearnerProgress.All ? committed : long.MaxValue).ConfigureAwait(false);
                 }
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
@@ -153,7 +157,9 @@ internal sealed class LearnerFeeds(
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Waits until more is committed than that, or it is time for a heartbeat.</summary>
+    /// <summary>
+    /// Waits until the commit index exceeds <paramref name="committed"/>, or it is time for a heartbeat.
+    /// </summary>
     private async Task WaitAsync(long committed)
     {
         Interlocked.Increment(ref _waiting);

@@ -8,19 +8,23 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Members;
 
-/// <summary>Changes the membership, on the leader: one change at a time, each an entry of the log.</summary>
+/// <summary>
+/// Carries out membership changes on the leader, one at a time, each as an entry of the log.
+/// <see cref="MembershipRules"/> decide whether a change is allowed, and <see cref="ReplicaGate"/> delays it until the
+/// tables without a leader are ready.
+/// </summary>
 /// <param name="self">This node's name.</param>
-/// <param name="raft">Counts by the members it is given.</param>
+/// <param name="raft">The Raft library's node.</param>
 /// <param name="persistent">Knows the term this node leads in.</param>
 /// <param name="log">The log.</param>
 /// <param name="progress">How far it is committed.</param>
 /// <param name="configurations">The configurations in it.</param>
 /// <param name="peers">The members.</param>
-/// <param name="rules">What may be done.</param>
-/// <param name="adopt">Lets the library count by a configuration; by the newest in the log when null.</param>
+/// <param name="rules">Decide which changes are allowed.</param>
+/// <param name="adopt">Makes the library use a configuration; the newest in the log when null.</param>
 /// <param name="handOver">Hands the leadership over.</param>
-/// <param name="stateVersion">The newest entries that this node can apply.</param>
-/// <param name="young">How long a new leader may not have heard of everybody.</param>
+/// <param name="stateVersion">The newest entry format that this node can apply.</param>
+/// <param name="young">How long a new leader may need to hear from all members.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class MembershipChanges(
@@ -47,7 +51,9 @@ internal sealed partial class MembershipChanges(
     private int _underWay;
     private long _ledSince;
 
-    /// <summary>The copies of tables without a leader, which the voters hold; null while this node serves none.</summary>
+    /// <summary>
+    /// The replicas of tables without a leader, which the voters store; null while this node serves none.
+    /// </summary>
     public ICopyDuties? Copies
     {
         get => _replicas.Duties;
@@ -80,12 +86,12 @@ internal sealed partial class MembershipChanges(
         }
     }
 
-    /// <summary>Makes a change, or says why not.</summary>
-    /// <param name="change">What is asked for.</param>
-    /// <param name="cancellation">Ends the wait for its commit: the answer is then unknown.</param>
+    /// <summary>Makes a change, or returns the reason why not.</summary>
+    /// <param name="change">The requested change.</param>
+    /// <param name="cancellation">Ends the wait for its commit: the response is then unknown.</param>
     /// <remarks>
-    /// The replicas may take hours to get ready for a change, and may need another change for that. So a change takes
-    /// its turn only after they are ready, and is decided again then.
+    /// The replicas may take hours to get ready for a change, and may need another change for that. So a change
+    /// excludes others only after they are ready, and is then decided again.
     /// </remarks>
     public async ValueTask<MembershipAnswer> ChangeAsync(MemberChange change, CancellationToken cancellation)
     {
@@ -121,17 +127,17 @@ internal sealed partial class MembershipChanges(
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
-            // Nothing was proposed: what comes after that catches it itself.
+            // Nothing was proposed. The code that runs after a proposal catches cancellation itself.
             return new MembershipAnswer.NotLeader();
         }
     }
 
-    /// <summary>This node leads from now on.</summary>
+    /// <summary>Called when this node was elected.</summary>
     public void Elected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
 
     /// <summary>
-    /// Looks again before it says no for a member's sake, if that member may be well by its next heartbeat: a leader
-    /// of a moment ago has not heard of everybody, and a member may have caught up or restarted just now.
+    /// Decides on a change. A rejection due to a member's state is retried briefly if the next heartbeat may change
+    /// that state: a new leader has not heard from all members yet, and a member may have just caught up or restarted.
     /// </summary>
     private async ValueTask<MembershipDecision> DecideAsync(MemberChange change, CancellationToken cancellation)
     {
@@ -141,9 +147,11 @@ internal sealed partial class MembershipChanges(
             var view = View;
             var decision = rules.Decide(view, change);
             var mayChange = view.LedFor < young || (time.GetElapsedTime(begun) < young && IsAnyInFlux(view));
-            if (decision is not MembershipDecision.Refuse
-                { Reason: MembershipRefusal.WouldLoseQuorum or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld }
-                || !mayChange || cancellation.IsCancellationRequested)
+            var dependsOnMembers = decision is MembershipDecision.Refuse
+            {
+                Reason: MembershipRefusal.WouldLoseQuorum or MembershipRefusal.LearnerBehind or MembershipRefusal.MembersTooOld,
+            };
+            if (!dependsOnMembers || !mayChange || cancellation.IsCancellationRequested)
             {
                 return decision;
             }
@@ -213,8 +221,8 @@ internal sealed partial class MembershipChanges(
 
     private async Task<MembershipAnswer> ProposeAsync(long term, ClusterConfiguration next, CancellationToken cancellation)
     {
-        // The library counts by the new members first, and sends to them alone, so that no round of the old ones brings the
-        // entry to a node that is to leave: it would hold an entry that may fail, and keep others from leading without it.
+        // Switch the library to the new members first, so that no round sends the entry to a node that is to leave.
+        // That node would otherwise hold an entry that may fail, and keep nodes without it from being elected.
         var entry = new ProposedEntry(term, ConfigurationCodec.Encode(next), LogEntryKind.Configuration);
         Task replication;
         try

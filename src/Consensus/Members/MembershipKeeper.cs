@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Writes;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// What a leader does about its members by itself: gives a new cluster its state version, sees that learners are fed,
-/// and gives a vote to one that has been close behind for a while.
+/// The leader's automatic membership work: it gives a new cluster its state version, keeps the learners' feeds running,
+/// and promotes a learner that has been caught up for a while.
 /// </summary>
 internal sealed partial class MembershipKeeper(
     MembershipChanges changes, MembershipRules rules, LearnerFeeds feeds, Func<bool> leads, ConsensusOptions options, TimeProvider time,
@@ -14,7 +14,7 @@ internal sealed partial class MembershipKeeper(
     private readonly Dictionary<string, (long At, long Last)> _closeSince = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Begins.</summary>
+    /// <summary>Starts the background tasks.</summary>
     public void Start() => _running = Task.WhenAll(
         BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),
         BackgroundTasks.RunAsync("first state version", OnFailure.EndNode, _ => BeginAtOnceAsync(), _stopping.Token));
@@ -29,7 +29,7 @@ internal sealed partial class MembershipKeeper(
 
     private async Task RunAsync()
     {
-        // What it looks for is measured in seconds; a node that has nothing to do should do little.
+        // These checks need a precision of seconds only, and an idle node should do little.
         using var timer = new PeriodicTimer(options.HeartbeatInterval * 3, time);
         try
         {
@@ -50,7 +50,7 @@ internal sealed partial class MembershipKeeper(
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
@@ -67,7 +67,7 @@ internal sealed partial class MembershipKeeper(
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
@@ -90,7 +90,8 @@ internal sealed partial class MembershipKeeper(
                 continue;
             }
 
-            // A few entries may be many bytes: it must have all that there was when it came close.
+            // A few entries may be many bytes, so the learner must also have all entries that existed when it came
+            // close.
             var health = view.HealthOf(learner.Id);
             _closeSince.TryAdd(learner.Id, (time.GetTimestamp(), health.Match + health.Lag));
             var since = _closeSince[learner.Id];
@@ -99,7 +100,7 @@ internal sealed partial class MembershipKeeper(
                 continue;
             }
 
-            // One at a time; refused or not, the next attempt is as far away as this one was.
+            // Promote one learner at a time. Even after a rejection, the next attempt waits the full period again.
             _closeSince.Remove(learner.Id);
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
             expiry.CancelAfter(options.ElectionTimeout * 4);

@@ -1,9 +1,9 @@
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>How a leader sees one member.</summary>
-/// <param name="LastContact">Time since it last answered; null for never.</param>
+/// <param name="LastContact">The time since it last responded; null for never.</param>
 /// <param name="Lag">How many entries it lacks.</param>
-/// <param name="Match">The last one that it has; 0 when it has none of this log, or waits for a snapshot.</param>
+/// <param name="Match">The last index that it has; 0 when it has no entry of this log, or waits for a snapshot.</param>
 internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, long Match = 1)
 {
     /// <summary>Whether it began with an empty folder or lost its log, and would give no vote yet.</summary>
@@ -13,7 +13,7 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
     public bool HasFailed { get; init; }
 }
 
-/// <summary>What a leader knows when it is asked to change the membership.</summary>
+/// <summary>What a leader knows when it decides on a membership change.</summary>
 /// <param name="Current">The newest configuration in its log.</param>
 /// <param name="IsCommitted">Whether that is committed.</param>
 /// <param name="Leader">The leader's own name.</param>
@@ -21,10 +21,12 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
 internal sealed record MembershipView(
     ClusterConfiguration Current, bool IsCommitted, string Leader, Func<string, MemberHealth> HealthOf)
 {
-    /// <summary>Whether a member can read a configuration with names, as far as is known.</summary>
+    /// <summary>Whether a member can read a configuration with DNS names, as far as is known.</summary>
     public Func<string, bool> KnowsNames { get; init; } = static _ => true;
 
-    /// <summary>The newest entries that a member can apply, as it said; 0 while it has said nothing.</summary>
+    /// <summary>
+    /// The newest entry format that a member can apply, as it reported; 0 if it has not reported one.
+    /// </summary>
     public Func<string, int> StateVersionOf { get; init; } = static _ => 0;
 
     /// <summary>How long this node has led.</summary>
@@ -33,11 +35,11 @@ internal sealed record MembershipView(
     /// <summary>Draws the <see cref="ClusterConfiguration.Origin"/> of a new cluster.</summary>
     public Func<ulong> DrawOrigin { get; init; } = static () => 0;
 
-    /// <summary>The newest entries that all members can apply; 0 while not all have said anything.</summary>
+    /// <summary>The newest entry format that all members can apply; 0 until all have reported theirs.</summary>
     public int CommonStateVersion => Current.Members.Min(member => StateVersionOf(member.Id));
 }
 
-/// <summary>What is to be done about a change that was asked for.</summary>
+/// <summary>The decision on a requested change.</summary>
 internal abstract record MembershipDecision
 {
     private MembershipDecision()
@@ -47,38 +49,52 @@ internal abstract record MembershipDecision
     /// <summary>This configuration is to be proposed.</summary>
     public sealed record Propose(ClusterConfiguration Next) : MembershipDecision;
 
-    /// <summary>It is so already.</summary>
+    /// <summary>The change is already in effect.</summary>
     public sealed record Nothing : MembershipDecision;
 
-    /// <summary>The leader would lose its own vote: another node is to lead first, and to do it.</summary>
+    /// <summary>The leader would lose its own vote, so another node must lead first and make the change.</summary>
     public sealed record HandOverFirst : MembershipDecision;
 
-    /// <summary>No.</summary>
+    /// <summary>The change is rejected.</summary>
     public sealed record Refuse(MembershipRefusal Reason, string Detail) : MembershipDecision;
 }
 
 /// <summary>
-/// Whether a change of membership may be made, and what comes of it. One member at a time, and the one before must be
-/// committed: then a majority before and a majority after always share a node, and no two leaders can be elected. Never one
-/// after which the cluster could not commit.
+/// Decides whether a membership change is allowed, and which configuration results. Only one member changes at a time,
+/// and the previous change must be committed. Then any old majority and any new majority share a node, so two leaders
+/// can't be elected. A change after which the cluster could not commit is rejected.
 /// </summary>
-/// <param name="silence">After how long a member counts as gone.</param>
+/// <param name="silence">How long a member may be silent before it counts as unreachable.</param>
 /// <param name="reach">How many entries a member may lack and still count as caught up.</param>
 internal sealed class MembershipRules(TimeSpan silence, long reach)
 {
     /// <summary>Longer than a restart usually takes, and shorter than a request may wait by default.</summary>
     private static readonly TimeSpan _deadAfter = TimeSpan.FromSeconds(4);
 
-    /// <summary>Decides.</summary>
-    public MembershipDecision Decide(MembershipView view, MemberChange change) => DecideOf(view, change) switch
+    /// <summary>
+    /// Decides on a change. One that introduces DNS names is rejected unless all other members can read them.
+    /// </summary>
+    public MembershipDecision Decide(MembershipView view, MemberChange change)
     {
-        MembershipDecision.Propose { Next.HasNames: true } when !view.Current.HasNames
-            && view.Current.Members.Where(member => member.Id != change.Id && !view.KnowsNames(member.Id)).Select(member => member.Id).ToArray()
-                is { Length: > 0 } older => Refuse(
+        var decision = DecideOf(view, change);
+        if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
+        {
+            return decision;
+        }
+
+        var older = view.Current.Members
+            .Where(member => member.Id != change.Id && !view.KnowsNames(member.Id))
+            .Select(member => member.Id)
+            .ToArray();
+        if (older.Length == 0)
+        {
+            return decision;
+        }
+
+        return Refuse(
             MembershipRefusal.MembersTooOld,
-            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: bring all nodes to this version first, and state IP addresses until then"),
-        var decision => decision,
-    };
+            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: bring all nodes to this version first, and state IP addresses until then");
+    }
 
     private MembershipDecision DecideOf(MembershipView view, MemberChange change)
     {
@@ -104,7 +120,7 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
 
     /// <summary>
     /// Whether a member counts for commits and for elections: it responds, lacks little, and would vote. One that is
-    /// being rebuilt needs a majority of the others again after each restart. The leader itself always is well.
+    /// being rebuilt needs a majority of the others again after each restart. The leader itself is always healthy.
     /// </summary>
     public bool IsWell(MembershipView view, string id) => id == view.Leader
         || (Responds(view, id) && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health && health.Lag <= reach);
@@ -114,8 +130,8 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
         id == view.Leader || (view.HealthOf(id) is { HasFailed: false } health && health.LastContact <= silence);
 
     /// <summary>
-    /// How much longer a member must stay silent to count as dead. Only the time counts for which this node has led:
-    /// a new leader has not heard its learners yet.
+    /// How much longer a member must stay silent to count as dead. Only the time for which this node has led counts,
+    /// because a new leader has not heard from its learners yet.
     /// </summary>
     public TimeSpan UntilDead(MembershipView view, string id)
     {
@@ -130,7 +146,7 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     {
         var version = raise.StateVersion;
 
-        // A new cluster takes all that its members can apply.
+        // A new cluster gets the newest version that its members can apply.
         var isNew = (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
             || view.Current.StateVersion == ClusterConfiguration.Undecided;
         if (isNew)
@@ -167,7 +183,8 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
     }
 
     /// <summary>
-    /// The learner that keeps a place for a node. It has no vote, so replacing it changes no majority.
+    /// Finds the learner that is a placeholder for a node that has not started yet. It has no vote, so replacing it
+    /// changes no majority.
     /// </summary>
     private static ConfiguredMember? FindPlace(MembershipView view, Member node) =>
         view.Current.Members.FirstOrDefault(
@@ -213,7 +230,10 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
                 $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {reach} entries may be lacking");
     }
 
-    /// <summary>A majority of the voters afterwards must be there, with nearly all of the log, or nothing could be committed.</summary>
+    /// <summary>
+    /// Checks a change of the voters. A majority of the new voters must be reachable and nearly caught up, or nothing
+    /// could be committed.
+    /// </summary>
     private MembershipDecision DecideVoters(MembershipView view, ConfiguredMember? leaving, ClusterConfiguration next)
     {
         var voters = next.Voters.Select(voter => voter.Id).ToArray();

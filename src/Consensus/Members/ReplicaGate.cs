@@ -4,8 +4,8 @@ using System.Net.Sockets;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// Holds a change of the members back until the replicas of tables without a leader are ready for it. It decides
-/// whether the member must hand its rows over, or counts as dead and takes them along.
+/// Delays a membership change until the replicas of tables without a leader are ready for it. It decides whether the
+/// member must hand its rows over, or counts as dead, so that rows which only it has are lost.
 /// </summary>
 internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 {
@@ -13,10 +13,12 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
     private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>A removal for which nobody has asked for so long is given up.</summary>
+    /// <summary>A removal that has not been requested again for this long is abandoned.</summary>
     private static readonly TimeSpan _abandonedAfter = TimeSpan.FromMinutes(1);
 
-    /// <summary>The members that responded while their removal waited, and when it was last asked for.</summary>
+    /// <summary>
+    /// The members that responded while their removal waited, and when the removal was last requested.
+    /// </summary>
     private readonly ConcurrentDictionary<string, long> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>The replicas; null while this node serves none.</summary>
@@ -25,9 +27,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// <summary>Whether a process listens at an address. The system accepts connections for a paused one too.</summary>
     public Func<PeerAddress, Task<bool>> Listens { get; init; } = ListensAsync;
 
-    /// <summary>Waits a few seconds at most.</summary>
-    /// <param name="change">What is asked for.</param>
-    /// <param name="next">The configuration that comes of it.</param>
+    /// <summary>Waits, a few seconds at most, until the replicas are ready for a change.</summary>
+    /// <param name="change">The requested change.</param>
+    /// <param name="next">The resulting configuration.</param>
     /// <param name="view">What the leader knows at the moment.</param>
     /// <param name="cancellation">Ends the wait.</param>
     public async ValueTask<ReplicaVerdict> AwaitAsync(
@@ -161,7 +163,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     }
 }
 
-/// <summary>What the replicas say to a change of the members.</summary>
+/// <summary>Whether the replicas are ready for a membership change.</summary>
 /// <param name="Refusal">Why the change can't be made now; null when it can.</param>
-/// <param name="Warning">What it may cost; null for nothing.</param>
+/// <param name="Warning">What may be lost through the change; null for nothing.</param>
 internal readonly record struct ReplicaVerdict(MembershipAnswer.Refused? Refusal, string? Warning);

@@ -4,7 +4,10 @@ using RaftCluster.Node.Consensus.Raft;
 
 namespace RaftCluster.Node.Consensus.Members;
 
-/// <summary>The holders of the copies of leaderless tables: the voters, as the log names them.</summary>
+/// <summary>
+/// Implements <see cref="ICopyHolders"/>: the replicas of tables without a leader are on the voters of the committed
+/// configuration.
+/// </summary>
 internal sealed class VoterCopies(
     ConsensusOptions options,
     CallerMembership callers,

@@ -6,33 +6,38 @@ using DotNext.Net.Cluster.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// What failover needs and the library has no call for: to forget having heard of a leader a moment ago, so that a vote
-/// is given at once, to name a silent leader no more, and to stand for election before the timeout. It reaches three
-/// private members of the pinned version; a missing one ends the process at its first use, and a test holds them.
+/// The operations that fast failover needs and DotNext does not offer: forgetting the last leader contact so that a
+/// vote is granted at once, clearing a silent leader, and campaigning before the timeout. They access three private
+/// members of the pinned DotNext version. A missing member ends the process at its first use, and a test checks that
+/// they exist.
 /// </summary>
 internal static class ElectionControl
 {
     /// <summary>
-    /// The longest timeout before the machine's start, where the clock has its zero: a zero would be a leader heard of a moment
-    /// ago, to a node on a machine that has just started. The library's own arithmetic ends at zero.
+    /// A time that lies the maximum timeout before the clock's zero, which is the machine's start. On a machine that
+    /// has just started, zero would look like recent leader contact. The library's own arithmetic stops at zero.
     /// </summary>
     private static readonly Timestamp _longAgo = Unsafe.BitCast<long, Timestamp>(-(int.MaxValue * (Stopwatch.Frequency / 1000)));
 
-    /// <summary>Forgets when a leader was last heard of: the next candidate is judged by its log and term alone.</summary>
+    /// <summary>
+    /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone.
+    /// </summary>
     public static void ForgetHearing(RaftCluster<PeerMember> node) =>
         Timestamp.VolatileWrite(ref LastHeard(node), _longAgo);
 
-    /// <summary>Lets a follower name no leader, as the library does when its own timeout is over.</summary>
+    /// <summary>Clears a follower's leader, as the library does when its own timeout expires.</summary>
     public static void ForgetLeader(RaftCluster<PeerMember> node) => Private<PeerMember>.SetLeader(node, null);
 
     /// <summary>
-    /// Lets a follower stand for election now: it becomes a new follower whose first timeout is over when it begins. One call at
-    /// a time, and not on a leader, which would step down.
+    /// Makes a follower campaign now, by restarting its follower state with a timeout of zero. Calls must not overlap,
+    /// and must not be made on a leader, which would step down.
     /// </summary>
-    /// <remarks>The election has the same timeout, so whoever begins one calls <see cref="Restore"/> first.</remarks>
+    /// <remarks>
+    /// The election uses the same timeout, so the code that starts one calls <see cref="Restore"/> first.
+    /// </remarks>
     /// <param name="node">The node.</param>
-    /// <param name="usual">The timeout that it goes on with.</param>
-    /// <param name="token">Gives up before anything is done.</param>
+    /// <param name="usual">The timeout to use afterwards.</param>
+    /// <param name="token">Cancels the call before anything is done.</param>
     public static async Task StandAsync(RaftCluster<PeerMember> node, TimeSpan usual, CancellationToken token)
     {
         if (!await node.EnableStandbyModeAsync(token).ConfigureAwait(false))
@@ -58,7 +63,7 @@ internal static class ElectionControl
     /// <summary>How long the library waits for a heartbeat before it lets this node stand by itself.</summary>
     public static TimeSpan TimeoutOf(RaftCluster<PeerMember> node) => TimeSpan.FromMilliseconds(Timeout(node));
 
-    /// <summary>Whether the library would hold a candidate back for having heard of a leader.</summary>
+    /// <summary>Whether the library would reject a candidate because of recent leader contact.</summary>
     public static bool HasHeard(RaftCluster<PeerMember> node) => LastHeard(node).Elapsed < node.ElectionTimeout;
 
     private static ref Timestamp LastHeard(RaftCluster<PeerMember> node) => ref Private<PeerMember>.LastUpdated(node);

@@ -23,8 +23,8 @@ internal readonly struct RaftEntry(LogEntry entry) : IRaftLogEntry
 }
 
 /// <summary>
-/// The entries [<paramref name="first"/>, <paramref name="last"/>] of a log, named and not yet read: the sender reads
-/// them chunk by chunk, so a follower that lacks gigabytes costs no gigabytes here.
+/// A lazy view of the entries from <paramref name="first"/> to <paramref name="last"/> of a log. The sender reads them
+/// in chunks, so a follower that lacks gigabytes does not cost gigabytes of memory.
 /// </summary>
 internal sealed class EntryRange(IRaftLog log, long first, long last) : IReadOnlyList<RaftEntry>
 {

@@ -18,7 +18,9 @@ internal sealed class KnownLeader
     public LeaderWatch Watch { get; }
 
     /// <inheritdoc cref="IClusterStatus.LedTerm"/>
-    /// <remarks>A newer term's number may be here before this node has stepped down: the term it was elected in counts.</remarks>
+    /// <remarks>
+    /// A newer term may be stored before this node has stepped down, so this uses the term in which it was elected.
+    /// </remarks>
     public long LedTerm => _raft.LeadsWithCommit ? _persistent.LeaderTerm : 0;
 
     public Member? Leader => _raft.Leader switch
@@ -28,12 +30,12 @@ internal sealed class KnownLeader
         null => null,
     };
 
-    /// <summary>This node as the members have it; as it was started, when it is none.</summary>
+    /// <summary>This node as the configuration lists it; as it was started, if it is not a member.</summary>
     public Member Self => _peers.Local?.Member ?? _options.Self;
 
     /// <summary>
-    /// The leader, to be named beside a term that was read before: this node may know a newer term's number before it has stepped
-    /// down, and would seem to be a second leader of that term.
+    /// The leader to report together with a term that was read earlier. This node may know a newer term before it has
+    /// stepped down, and must not appear as a second leader of that term.
     /// </summary>
     public Member? LeaderIn(long term) => Leader is { } leader && (leader.Id != _options.Self.Id || _persistent.LeaderTerm == term) ? leader : null;
 

@@ -1,13 +1,16 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>Tells whoever waits for a leader's response that another leader is known: none may ever come.</summary>
+/// <summary>
+/// Cancels the waits for a former leader's responses when another leader is known, because those responses may never
+/// come.
+/// </summary>
 /// <param name="leader">Who leads now, as far as this node knows.</param>
 /// <param name="time">The clock.</param>
 internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
 {
     /// <summary>
-    /// A leader that has handed over still responds, and giving it up would make outcomes unknown. It has so many steps
-    /// for that. A pause of this process then counts as one step, and not as the former leader's silence.
+    /// The grace period, in steps. A leader that has handed over still responds, and abandoning it would make outcomes
+    /// unknown. Counting steps makes a pause of this process count as one step, not as the former leader's silence.
     /// </summary>
     internal const int GraceSteps = 4;
 
@@ -27,7 +30,10 @@ internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
         return _tenure is { } known && known.Leader == asked.Id ? known.Ended.Token : new CancellationToken(true);
     }
 
-    /// <summary>The leader may have changed. While nobody leads, the last leader may still be the next.</summary>
+    /// <summary>
+    /// Checks whether the leader has changed. A period without a leader is no change, because the last leader may be
+    /// re-elected.
+    /// </summary>
     public void Look()
     {
         Tenure? former;

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>Waits for a leader: looked for whenever consensus says that something changed.</summary>
+/// <summary>
+/// Lets callers wait for a leader, or for a change of leader. Consensus calls <see cref="Look"/> whenever the leader
+/// may have changed.
+/// </summary>
 /// <param name="leader">Who leads now, as far as this node knows.</param>
 internal sealed class LeaderWatch(Func<Member?> leader)
 {
@@ -11,7 +14,7 @@ internal sealed class LeaderWatch(Func<Member?> leader)
     /// <summary>Ends the requests to a leader that was replaced.</summary>
     public LeaderReplacement Replacement { get; } = new(leader, TimeProvider.System);
 
-    /// <summary>Something changed: wakes who waits if it concerns the leader.</summary>
+    /// <summary>Reads the leader again, and wakes the waiters if it has changed.</summary>
     public void Look()
     {
         Replacement.Look();
@@ -27,20 +30,26 @@ internal sealed class LeaderWatch(Func<Member?> leader)
     public ValueTask<Member> WaitAsync(CancellationToken cancellation) =>
         _leader() is { } known ? ValueTask.FromResult(known) : WaitSlowlyAsync(cancellation);
 
-    /// <summary>Waits until another than <paramref name="known"/> leads, or nobody does, but not longer than <paramref name="limit"/>.</summary>
+    /// <summary>
+    /// Waits until the leader is no longer <paramref name="known"/>, but not longer than <paramref name="limit"/>.
+    /// </summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public async ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation)
     {
         var changed = Volatile.Read(ref _change).Task;
         if (_leader() == known)
         {
-            // At the limit: it may have committed in its own term meanwhile, which nobody tells a follower, so ask again.
+            // Return at the limit too. The leader may have committed in its own term meanwhile, which a follower is not
+            // notified of.
             await changed.WaitAsync(limit, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellation.ThrowIfCancellationRequested();
         }
     }
 
-    /// <summary>Waits until the term that this node leads is another than <paramref name="known"/>; looks by itself after each <paramref name="limit"/>.</summary>
+    /// <summary>
+    /// Waits until the term that this node leads differs from <paramref name="known"/>. It also polls after each
+    /// <paramref name="limit"/>.
+    /// </summary>
     /// <returns>That term; 0 when it leads none.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public async ValueTask<long> WaitForTermAsync(Func<long> term, long known, TimeSpan limit, CancellationToken cancellation)
@@ -54,7 +63,7 @@ internal sealed class LeaderWatch(Func<Member?> leader)
                 return now;
             }
 
-            // Between two looks the same member may have lost the leadership and have it again.
+            // Poll, because the same member may lose and regain the leadership between two checks.
             await changed.WaitAsync(limit, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -1,9 +1,11 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>How much of this leader's log a member is known to have on its disk. It is known for one term.</summary>
+/// <summary>
+/// A member's match index: how much of this leader's log it is known to have on disk. It is valid for one term.
+/// </summary>
 internal sealed class MatchProgress
 {
-    // A learner that gets a vote is fed by two for a moment.
+    // While a learner is promoted, its feed and the library both replicate to it for a moment.
     private readonly Lock _gate = new();
     private long _term;
     private long _index;
@@ -11,8 +13,8 @@ internal sealed class MatchProgress
     /// <summary>The last index that the member has; 0 when that is not known in this term.</summary>
     public long In(long term) => Volatile.Read(ref _term) == term ? Volatile.Read(ref _index) : 0;
 
-    /// <summary>The member has everything up to an index.</summary>
-    /// <returns>Whether that is news.</returns>
+    /// <summary>Records that the member has everything up to an index.</summary>
+    /// <returns>Whether the match index rose.</returns>
     public bool Raise(long term, long index)
     {
         lock (_gate)
@@ -34,7 +36,7 @@ internal sealed class MatchProgress
         }
     }
 
-    /// <summary>The member has less than it had.</summary>
+    /// <summary>Resets the match index, because the member has lost entries.</summary>
     public void Forget(long term)
     {
         lock (_gate)

@@ -10,24 +10,24 @@ internal sealed partial class PeerMember
     private int _appending;
     private long _roundTrip = -1;
 
-    /// <summary>What it must still have after a restart.</summary>
+    /// <summary>The log position that the member must still have after a restart.</summary>
     public Watermark Watermark { get; } = new();
 
-    /// <summary>Whether its own connections to this leader fail, as it said last.</summary>
+    /// <summary>Whether its connections to this leader fail, as it reported last.</summary>
     public bool CannotCall { get; private set; }
 
-    /// <summary>How long its last heartbeat took; null when one is under way, or the member gave no answer.</summary>
+    /// <summary>How long its last heartbeat took; null when one is under way, or the member gave no response.</summary>
     public TimeSpan? IdleRoundTrip =>
         Volatile.Read(ref _appending) == 0 && _status == ClusterMemberStatus.Available
         && Volatile.Read(ref _roundTrip) is >= 0 and var ticks
             ? TimeSpan.FromTicks(ticks)
             : null;
 
-    /// <summary>Sends a heartbeat beside the library's rounds.</summary>
+    /// <summary>Sends a heartbeat outside the library's replication rounds.</summary>
     /// <param name="term">The term in which this node leads.</param>
     /// <param name="committed">A committed entry of that term, which the member has.</param>
     /// <returns>Whether it is in that term, and has not lost its disk.</returns>
-    /// <exception cref="MemberUnavailableException">It gave no answer.</exception>
+    /// <exception cref="MemberUnavailableException">It gave no response.</exception>
     public async Task<bool> FollowsAsync(long term, long committed)
     {
         var request = new AppendRequest(term, committed, term, committed, state(), []);
@@ -59,7 +59,7 @@ internal sealed partial class PeerMember
         CannotCall = reply.CannotCall;
         if (reply.Term > request.Term)
         {
-            // The library overlooks an answer that comes after the majority's, and this member would stay out for good.
+            // The library ignores a response that arrives after the majority's, so this member would never rejoin.
             Candidate?.Outdated(reply.Term);
         }
 

@@ -9,7 +9,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>A member of the cluster as the library calls it: this node itself, or another one behind a link.</summary>
+/// <summary>
+/// A cluster member as the Raft library sees it: this node itself, or a remote node behind a link. It turns the
+/// library's calls into requests, and tracks the member's match index and health. A round is one pass of the library's
+/// replication to all voters; learners are fed outside the rounds.
+/// </summary>
 internal sealed partial class PeerMember(
     Member member, IPeerLink? link, Func<long> currentTerm, Func<StateAt> state, ConsensusOptions options, TimeProvider time)
     : IRaftClusterMember, IDisposable
@@ -29,7 +33,7 @@ internal sealed partial class PeerMember(
 
     public Member Member => member;
 
-    /// <summary>The way there; null for this node itself.</summary>
+    /// <summary>The connection to the member; null for this node itself.</summary>
     public IPeerLink? Link => link;
 
     /// <summary>This node's side of elections; null for a node that never stands.</summary>
@@ -38,10 +42,13 @@ internal sealed partial class PeerMember(
     /// <summary>Sends it snapshots; null for this node itself.</summary>
     public SnapshotSender? Snapshots { get; init; }
 
-    /// <summary>Told each vote that this member gives to this node, before the library counts it: the term, and its name.</summary>
+    /// <summary>
+    /// Called with the term and this member's name for each vote that it grants to this node, before the library counts
+    /// it.
+    /// </summary>
     public Action<long, string>? Granted { get; init; }
 
-    /// <summary>Says that more of this node's log is known to be on this member's disk: its new match index.</summary>
+    /// <summary>Raised when this member's match index rises.</summary>
     public event Action? Matched;
 
     public EndPoint EndPoint { get; } = member.Peer.ToEndPoint();
@@ -54,7 +61,7 @@ internal sealed partial class PeerMember(
 
     ref IRaftClusterMember.ReplicationState IRaftClusterMember.State => ref _state;
 
-    /// <summary>Time since it last answered; null for never.</summary>
+    /// <summary>The time since it last responded; null for never.</summary>
     public TimeSpan? LastContact
     {
         get
@@ -67,21 +74,21 @@ internal sealed partial class PeerMember(
     /// <summary>The last index that this member is known to have on its disk, in a leader's term; 0 when that is not known.</summary>
     public long MatchIndex(long term) => _match.In(term);
 
-    /// <summary>The free bytes of its disk, and whether that is less than its reserve, as it said last; null when it did not.</summary>
+    /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
     public PeerRoom? Room => Volatile.Read(ref _room);
 
-    /// <summary>How long it takes to answer; null for this node itself.</summary>
+    /// <summary>Its round-trip times; null for this node itself.</summary>
     public RoundTripWatch? RoundTrips { get; init; }
 
-    /// <summary>How far it has recovered from a lost disk, as it said last.</summary>
+    /// <summary>Its stage of recovery from a lost disk, as it reported last.</summary>
     public RecoveryStage Recovery { get; private set; }
 
     public void Attach(RaftNode to) => _node = to;
 
     public void Contacted() => Volatile.Write(ref _contactAt, time.GetTimestamp());
 
-    /// <summary>Asks for its vote or pre-vote, once the request before has ended.</summary>
-    /// <returns>Its answer; null when it gave none, or the request was not wanted any more by then.</returns>
+    /// <summary>Requests its vote or pre-vote, after the previous request has ended.</summary>
+    /// <returns>Its response; null when it gave none, or the request was no longer needed by then.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public async Task<VoteReply?> AskVoterAsync(VoteRequest request, Func<bool> isWanted, CancellationToken token)
     {
@@ -109,7 +116,7 @@ internal sealed partial class PeerMember(
         return new Result<bool> { Term = term, Value = isYes };
     }
 
-    /// <summary>The pre-vote is over before the library asks.</summary>
+    /// <summary>Sends no request, because the real pre-vote has finished before the library calls this.</summary>
     Task<Result<PreVoteResult>> IRaftClusterMember.PreVoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token) =>
         Task.FromResult(new Result<PreVoteResult>
         {
@@ -141,12 +148,15 @@ internal sealed partial class PeerMember(
     Task<bool> IClusterMember.ResignAsync(CancellationToken token) =>
         _remote || _node is null ? Task.FromResult(false) : _node.OnResignAsync(token).AsTask();
 
-    /// <summary>The library lets go of a member that has no vote any more; it may still be a learner, and is closed by its owner.</summary>
+    /// <summary>
+    /// Does nothing. The library disposes of a member that loses its vote, but that member may remain a learner; its
+    /// owner closes it.
+    /// </summary>
     void IDisposable.Dispose()
     {
     }
 
-    /// <summary>Lets go of the connections.</summary>
+    /// <summary>Closes the connections.</summary>
     public void Close()
     {
         Snapshots?.Dispose();
@@ -154,15 +164,15 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>
-    /// Sends a member that the library does not know, a learner, what it lacks up to an entry, or a heartbeat. Only
-    /// committed entries go this way.
+    /// Sends a learner, which the library does not know, its missing entries or a heartbeat. Only committed entries are
+    /// sent.
     /// </summary>
     /// <param name="term">The term in which this node leads.</param>
     /// <param name="log">This node's log.</param>
-    /// <param name="committed">Up to where.</param>
-    /// <param name="token">Ends it.</param>
-    /// <returns>How far it is.</returns>
-    /// <exception cref="MemberUnavailableException">It gave no answer, or this node leads no more.</exception>
+    /// <param name="committed">The last index to send.</param>
+    /// <param name="token">Cancels the call.</param>
+    /// <returns>The learner's progress.</returns>
+    /// <exception cref="MemberUnavailableException">It gave no response, or this node leads no more.</exception>
     public async Task<LearnerProgress> FeedAsync(long term, IRaftLog log, long committed, CancellationToken token)
     {
         var previous = _feeding.Term == term ? _feeding.Index : committed;
@@ -171,7 +181,7 @@ internal sealed partial class PeerMember(
         {
             if (log.TermAt(floor) is not { } floorTerm)
             {
-                return LearnerProgress.Part; // Cut further between the two questions.
+                return LearnerProgress.Part; // The log was compacted further between the two reads.
             }
 
             var behind = await GoBehindAsync(term, floor, floorTerm, isRound: false, token).ConfigureAwait(false);
@@ -190,9 +200,9 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>
-    /// The next entry that the member lacks is not in this node's log any more. The round is a heartbeat to it then,
-    /// and asks whether it has the log's first entry's predecessor by now; if not, a snapshot is sent beside the rounds.
-    /// Never an acknowledgement: at best the library's "replicated, but nothing of this term", which commits nothing.
+    /// Handles a member whose next entry was compacted. Sends a heartbeat that checks whether the member now has the
+    /// entry before the log's first. If not, a snapshot is sent outside the rounds. The result is never an
+    /// acknowledgement: at best it is the library's "replicated, but nothing of this term", which commits nothing.
     /// </summary>
     private async Task<Result<HeartbeatResult>> GoBehindAsync(
         long term, long index, long indexTerm, bool isRound, CancellationToken token)
@@ -223,14 +233,14 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>
-    /// Sends a round's entries in chunks, each under its own time limit, and reports success only when all of them
-    /// arrived: the library takes the answers of a round for equal.
+    /// Sends a round's entries in chunks, each with its own timeout. It reports success only when all have arrived,
+    /// because the library treats the responses of a round as equal.
     /// </summary>
     private async Task<Result<ReplicationStatus>> SendAsync(
         long term, EntryRange range, long previousIndex, long previousTerm, long committed, bool isRound,
         CancellationToken token)
     {
-        // What arrived in this term stays there: a round that was cut off goes on where it ended.
+        // Entries that arrived in this term stay there, so an interrupted round resumes at the match index.
         var known = MatchIndex(term);
         if (known > previousIndex && known <= range.Last && range.Log.TermAt(known) is { } knownTerm)
         {
@@ -242,12 +252,13 @@ internal sealed partial class PeerMember(
         {
             var first = previousIndex + 1;
             var entries = first <= range.Last ? range.Log.Read(first, range.Last, options.MaximumChunkBytes) : [];
-            // After the reading: what was just read may be a newer leader's, and must not be sent in the old term's name.
+            // Check after reading: the entries may be a newer leader's, and must not be sent under the old term.
             ThrowIfDeposed(term);
             if (entries.Count == 0 && first <= range.Last)
             {
-                // Cut since the round began, or before it was resumed here: the next round finds that out by itself. The library
-                // takes an answer for a sign that the member still follows, so there is none when it was not asked.
+                // The entries were compacted since the round started, or before it resumed here; the next round detects
+                // that. The library takes any response as proof that the member still follows, so return one only if
+                // the member was called.
                 return isAsked && Recovery != RecoveryStage.TermUnknown
                     ? Reply(term, HeartbeatResult.Rejected, previousIndex)
                     : throw new MemberUnavailableException(this, "what it lacks was cut from the log meanwhile");
@@ -261,19 +272,21 @@ internal sealed partial class PeerMember(
 #if CHAOS
                 if (StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot) && reply.Term <= term && range.Log.TermAt(reply.LastIndex) is null)
                 {
-                    // QuorumRules, which goes by matches, would put the library's count right: these lie, too.
+                    // QuorumRules would correct the library's count from the match indexes, so the mutant falsifies
+                    // those too.
                     Snapshots!.Need(term);
                     RaiseMatch(term, range.Last, reply);
                     return Reply(term, HeartbeatResult.ReplicatedWithLeaderTerm, range.Last);
                 }
 
 #endif
-                // It has less than it had: its disk was lost or set aside since.
+                // The member may have lost entries: its disk was lost or its log set aside.
                 _match.Forget(term);
                 if (!goneBack && reply.Term <= term && reply.LastIndex < previousIndex && range.Log.TermAt(reply.LastIndex) is { } lastTerm)
                 {
-                    // It only lacks entries, as every follower lacks a new leader's first one: to tell the library so would
-                    // end the round, the next of which is a heartbeat away, or as far as a member that hangs.
+                    // The member only lacks entries, as every follower lacks a new leader's first one. Retry from its
+                    // last entry here. Reporting it to the library would end the round, and the next one waits for a
+                    // heartbeat interval, or for a member that hangs.
                     (previousIndex, previousTerm, goneBack) = (reply.LastIndex, lastTerm, true);
                     continue;
                 }
@@ -293,7 +306,7 @@ internal sealed partial class PeerMember(
             {
                 ThrowIfUncounted(reply, isRound, next: previousIndex + 1);
 
-                // Judged by our own log: the library's test of it remembers an earlier request's result.
+                // Decide from our own log, because the library's check remembers an earlier request's result.
                 var result = previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
                 return Reply(reply.Term, result, previousIndex);
             }
@@ -309,9 +322,9 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>
-    /// A member that lost its term gets entries, but it may have promised a later leader to refuse them. The library
-    /// counts any answer as a confirmation of this leader, so it gets none, and is told here where the next round
-    /// begins.
+    /// A member that lost its term receives entries, but may have promised a later leader to reject them. The library
+    /// counts any response as a confirmation of this leader, so throw instead, after setting the index at which the
+    /// next round starts.
     /// </summary>
     private void ThrowIfUncounted(in AppendReply reply, bool isRound, long next)
     {

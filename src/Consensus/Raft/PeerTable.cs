@@ -4,24 +4,28 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// The members as this node calls them now. Replaced whole when the configuration changes; who enumerates it gets the voters,
-/// for votes, commits and read indexes are theirs.
+/// The <see cref="PeerMember"/> objects of the current configuration. They are replaced atomically when the
+/// configuration changes. Enumerating the table gives only the voters, because votes, commits and read indexes depend
+/// on them.
 /// </summary>
 /// <param name="make">The <see cref="Factory"/>, if it is known already.</param>
 internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOnlyList<PeerMember>
 {
     private volatile Peers _peers = new([], [], null);
 
-    /// <summary>The table was replaced, or more of this node's log is known to be on a member's disk.</summary>
+    /// <summary>Raised when the table is replaced, or a member's match index rises.</summary>
     public event Action? Moved;
 
-    /// <summary>Makes the way to a member. A node sets it last, because its members call back the parts that use this table.</summary>
+    /// <summary>
+    /// Creates the object for a member. A node sets it last, because its members call back the components that use this
+    /// table.
+    /// </summary>
     public Func<Member, PeerMember>? Factory { private get; set; } = make;
 
     /// <summary>All members, voters and learners, this node among them.</summary>
     public ImmutableArray<PeerMember> All => _peers.All;
 
-    /// <summary>Those with a vote.</summary>
+    /// <summary>The members that vote.</summary>
     public ImmutableArray<PeerMember> Voters => _peers.Voters;
 
     /// <summary>Their names.</summary>
@@ -33,7 +37,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// <summary>Whether this node has a vote.</summary>
     public bool LocalVotes => _peers.LocalVotes;
 
-    /// <summary>Those with a vote but this node.</summary>
+    /// <summary>The voters other than this node.</summary>
     public ImmutableArray<PeerMember> Others => _peers.Others;
 
     /// <inheritdoc/>
@@ -57,7 +61,8 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     }
 
     /// <summary>
-    /// The voter with the least room in the majority that has the most; null when none of that majority says.
+    /// Of the majority of voters with the most free disk space, the one with the least; null when none of that majority
+    /// has reported its space.
     /// </summary>
     public (string Node, PeerRoom Room)? RoomOfMajority()
     {
@@ -76,7 +81,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
 
         return found;
 
-        // Each write asks, so this allocates nothing.
+        // This runs for each write, so it must not allocate.
         int CountWithAtMost(PeerRoom room)
         {
             var count = 0;
@@ -92,7 +97,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             one.IsLow == other.IsLow ? one.Free < other.Free : one.IsLow;
     }
 
-    /// <summary>What the table would be under another configuration: who stays the same is the same object.</summary>
+    /// <summary>Builds the table for another configuration. Unchanged members keep their objects.</summary>
     public Peers Under(ClusterConfiguration configuration)
     {
         var all = configuration.Members
@@ -104,8 +109,8 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             all.Select(one => one.Peer).FirstOrDefault(peer => !peer.IsRemote));
     }
 
-    /// <summary>Takes what <see cref="Under"/> made.</summary>
-    /// <returns>Those that are members no more, or not at that address.</returns>
+    /// <summary>Installs a table that <see cref="Under"/> built.</summary>
+    /// <returns>The members that were removed or have changed their address.</returns>
     public IReadOnlyList<PeerMember> Take(Peers next)
     {
         var gone = All.Except(next.All).ToArray();
@@ -127,10 +132,10 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         return peer;
     }
 
-    /// <summary>All members, of those the voters, and this node.</summary>
+    /// <summary>All members, the voters among them, and this node.</summary>
     internal sealed record Peers(ImmutableArray<PeerMember> All, ImmutableArray<PeerMember> Voters, PeerMember? Local)
     {
-        /// <summary>The voters but this node; asked for at each answer of one.</summary>
+        /// <summary>The voters other than this node. Cached, because each response reads it.</summary>
         public ImmutableArray<PeerMember> Others { get; } = [.. Voters.Where(voter => voter.IsRemote)];
 
         /// <summary>The names of the voters.</summary>

@@ -13,9 +13,10 @@ using LogEntry = RaftCluster.Node.Consensus.Log.LogEntry;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Our log, term and vote in the shape the library asks for. <see cref="IPersistentState"/> has an internal setter
-/// and can't be implemented outside its assembly, except by a subclass of its <see cref="WriteAheadLog"/> that
-/// implements the interface again. Nothing of that base is used, so its constructor (files, threads) never runs.
+/// Adapts this project's log, term and vote to DotNext's <see cref="IPersistentState"/>. That interface has an internal
+/// setter, so outside its assembly it can be implemented only by a subclass of <see cref="WriteAheadLog"/> that
+/// implements it again. Nothing of that base class is used, so its constructor, which creates files and threads, never
+/// runs.
 /// </summary>
 internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 {
@@ -58,7 +59,10 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// </summary>
     public long LeaderTerm => Volatile.Read(ref _leaderTerm);
 
-    /// <summary>The entry before the first one in the log: committed, since nothing else is ever cut or brought by a snapshot.</summary>
+    /// <summary>
+    /// The position before the first entry of the log. It is committed, because only committed entries are compacted or
+    /// come in a snapshot.
+    /// </summary>
     public LogPlace Floor
     {
         get
@@ -71,47 +75,50 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
                     return new LogPlace(floor, term);
                 }
 
-                // Cut further between the two questions.
+                // The log was compacted further between the two reads.
             }
         }
     }
 
     /// <summary>
-    /// Who asks for this node's vote, in the course of one call to the library. A vote is kept by the candidate's name: a
-    /// node's address, by which the library knows it, may become another's.
+    /// Records the candidate for the duration of one vote call into the library. Votes are stored by the candidate's
+    /// name, because its address, by which the library knows it, may pass to another node.
     /// </summary>
     /// <param name="candidate">Its name.</param>
-    /// <param name="term">The term it stands in.</param>
+    /// <param name="term">The term in which it campaigns.</param>
     /// <param name="last">The last entry of its log.</param>
     public void AskedBy(string candidate, long term, LogPlace last) =>
         _asking.Value = new Asking(Encoding.UTF8.GetBytes(candidate), term, last);
 
-    /// <summary>Told that an election was won by the votes of a majority that is none by the newest configuration: it counts for nothing.</summary>
+    /// <summary>
+    /// Called when the library considers an election won, but the votes are not a majority of the newest configuration.
+    /// The election is void.
+    /// </summary>
     public Action? Void { get; set; }
 
-    /// <summary>Whether this node was elected in the current term: nobody else was.</summary>
+    /// <summary>Whether this node was elected in the current term.</summary>
     private bool IsElected => LeaderTerm > 0 && LeaderTerm == _votes.Term;
 
     /// <summary>Whether this node stands, or stood, for election in the current term.</summary>
     public bool VotedForSelf => _votes.VotedFor.Span.SequenceEqual(_self);
 
-    /// <summary>Completes when this node's term is a later one than now.</summary>
+    /// <summary>Completes when this node's term rises.</summary>
     public Task NextTerm => Volatile.Read(ref _nextTerm).Task;
 
-    /// <summary>Called before a vote is written down, this node's own among them.</summary>
+    /// <summary>Called before a vote is stored, including this node's vote for itself.</summary>
     public Action? Voting { get; set; }
 
-    /// <summary>Called when this node begins an election, before anything of it.</summary>
+    /// <summary>Called first when this node starts an election.</summary>
     public Action? Standing { get; set; }
 
     long IPersistentState.Term => _votes.Term;
 
     int IPersistentState.Version => 0;
 
-    /// <summary>Whether the log has an entry of another term in the place of this one.</summary>
+    /// <summary>Whether the log has an entry with this index and a different term.</summary>
     public bool Contradicts(in LogEntry entry) => _log.TermAt(entry.Index) is { } term && term != entry.Term;
 
-    /// <summary>Begins a term in which a node that is the whole cluster leads from the start.</summary>
+    /// <summary>Starts a term in which this node, the only voter, leads without an election.</summary>
     public void LeadAlone()
     {
         SaveTerm(_votes.Term + 1, _self);
@@ -143,12 +150,15 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token)
     {
-        // The library asks for the vote next: one write to the disk for both. Should it think better of it, nobody is told.
+        // The library stores the vote next, so save both in one disk write. If it then withholds the vote, the
+        // candidate is not told of it.
         RaiseTerm(term, _asking.Value is { } asking && asking.Term == term && HasNoMoreThan(asking.Last) ? asking.Candidate : []);
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>This node can't know whether it voted in this term: it has done so for who leads now.</summary>
+    /// <summary>
+    /// Records a vote for the current leader, because this node can't know whether it has already voted in this term.
+    /// </summary>
     /// <param name="leader">The leader's name.</param>
     public void StandBy(string leader)
     {
@@ -161,14 +171,14 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
     }
 
-    /// <summary>Another node is in a later term.</summary>
+    /// <summary>Adopts a later term that another node has reported.</summary>
     public void RaiseTerm(long term) => RaiseTerm(term, []);
 
     private void RaiseTerm(long term, ReadOnlySpan<byte> vote)
     {
         lock (_termLock)
         {
-            // A vote belongs to its term: it outlives neither a new term nor, unless asked, is it forgotten within one.
+            // A vote belongs to its term. A new term replaces it, and within a term it is kept.
             if (term > _votes.Term)
             {
                 SaveTerm(term, vote);
@@ -192,7 +202,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>A leader's own entry. Refused when its term has passed: the log may hold a later leader's entries by now.</summary>
+    /// <summary>
+    /// A leader's own entry. Rejected when its term has passed: the log may hold a later leader's entries by now.
+    /// </summary>
     ValueTask<long> IAuditTrail<IRaftLogEntry>.AppendAsync<TEntry>(TEntry entry, CancellationToken token)
     {
         lock (_termLock)
@@ -212,7 +224,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             Invariant.Holds(entry is EmptyLogEntry, "the library appends nothing but a leader's first entry");
             if (!_quorum.IsElected(entry.Term))
             {
-                // It counted by the members of a moment ago. The candidate must begin anew, which it won't by itself.
+                // The library counted the votes by an outdated list of members. The candidate must start again, which
+                // it does not do by itself.
                 Void?.Invoke();
                 return ValueTask.FromException<long>(new NotLeaderException());
             }
@@ -222,7 +235,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
     }
 
-    /// <summary>A leader's entries on a follower: done when they, and all before them, are on this disk.</summary>
+    /// <summary>
+    /// Appends a leader's entries on a follower. It completes when they, and all before them, are on disk.
+    /// </summary>
     async ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<TEntry>(
         ILogEntryProducer<TEntry> entries, long startIndex, bool skipCommitted, CancellationToken token)
     {
@@ -236,9 +251,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             Expect(received[count].Index, received[count].Term, received[count].Kind, received[count].Payload);
         }
 
-        // Also for an empty request: an earlier one may have been cut off between the append and the sync, and this
-        // one's answer vouches for everything up to its place. This thread has nothing to do meanwhile but to wait for the disk, and the
-        // leader sends nothing before the answer: to write here saves two changes of threads.
+        // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and
+        // this response acknowledges everything up to its position. Writing on this thread saves two thread switches:
+        // it has nothing else to do, and the leader sends nothing before the response.
         if (!await _log.StoreAsync(received, last, _progress.Committed).ConfigureAwait(false))
         {
             throw new OperationCanceledException("the entries were cut off by a later leader's before they were synced");
@@ -280,7 +295,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         if (reader.LogEntryMetadataOnly)
         {
-            // Asked of a follower by a leader with a longer log too: no entry, no term.
+            // A leader with a longer log also asks this of a follower. A missing entry has term 0.
             var term = _log.TermAt(startIndex) ?? 0L;
             RaftEntry[] entry = [new(new LogEntry(startIndex, term, LogEntryKind.Empty, default))];
             return reader.ReadAsync<RaftEntry, RaftEntry[]>(entry, null, token);
@@ -288,7 +303,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
         if (startIndex < _log.FirstIndex)
         {
-            // Cut already: the library is to ask for a snapshot behind which the log goes on.
+            // The entries were compacted. Return a snapshot marker, so that the library requests a snapshot up to the
+            // log's floor.
             var floor = Floor;
             RaftEntry[] snapshot = [new(new LogEntry(floor.Index, floor.Term, LogEntryKind.Empty, default))];
             return reader.ReadAsync<RaftEntry, RaftEntry[]>(snapshot, floor.Index, token);
@@ -319,7 +335,10 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
     }
 
-    /// <summary>Whether a candidate's log is good enough for this node's vote, by Raft's rule: a later last term decides, and then the length.</summary>
+    /// <summary>
+    /// Whether a candidate's log is at least as up to date as this node's, by Raft's rule: the later last term wins,
+    /// then the length.
+    /// </summary>
     private bool HasNoMoreThan(LogPlace last) =>
         _log.LastIndex is var own && _log.TermAt(own) is { } term && (last.Term > term || (last.Term == term && last.Index >= own));
 

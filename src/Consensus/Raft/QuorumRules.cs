@@ -4,8 +4,8 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// What a majority is, by the newest configuration in this node's own log. The library counts by a list of members that is
-/// replaced a moment before or after the log has the entry; what may be committed, and who may lead, is judged by this.
+/// Decides what a majority is, by the newest configuration in this node's log. The library counts by a list of members
+/// that is replaced shortly before or after the log gets the entry, so commits and elections are checked again here.
 /// </summary>
 internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore configurations, PeerTable peers)
 {
@@ -13,14 +13,14 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
     private readonly HashSet<string> _granted = new(StringComparer.Ordinal);
     private long _votesTerm;
 
-    /// <summary>A member gave its vote to this node.</summary>
+    /// <summary>Records a member's vote for this node.</summary>
     public void Granted(long term, string voter)
     {
         lock (_gate)
         {
             if (_votesTerm < term)
             {
-                (_votesTerm, _) = (term, 0);
+                _votesTerm = term;
                 _granted.Clear();
             }
 
@@ -41,9 +41,12 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
         }
     }
 
-    /// <summary>Up to where a majority has this node's log on disk, or will have when its own disk has it too; only entries of its term are counted.</summary>
+    /// <summary>
+    /// The highest index that a majority has on disk, or will have once this node's own sync is done. Only entries of
+    /// this leader's term are counted.
+    /// </summary>
     /// <param name="term">The term in which this node leads.</param>
-    /// <param name="index">Where the library would commit.</param>
+    /// <param name="index">The index that the library would commit.</param>
     /// <returns>At most <paramref name="index"/>; 0 for nothing.</returns>
     public long Committable(long term, long index)
     {
@@ -62,7 +65,7 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
         matches.Sort();
         var most = Math.Min(index, count == 0 ? 0 : matches[count - configuration.Majority]);
 
-        // An earlier term's entry is never committed by counting: a later leader could lack it all the same.
+        // An earlier term's entry is never committed by counting replicas, because a later leader could still lack it.
         return most == index || log.TermAt(most) == term ? most : 0;
     }
 }

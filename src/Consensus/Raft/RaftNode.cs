@@ -8,14 +8,15 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// The library's Raft over our log and our transport: its handlers, protected there, open to our transport here.
+/// DotNext's Raft node, running on this project's log and transport. It exposes the library's protected request
+/// handlers to the transport, and adds control over elections and the list of members.
 /// </summary>
 internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<PeerMember>
 {
     private readonly PeerTable _peers;
     private readonly Action<int, string> _stop;
 
-    // Held by a leader's request, and by whoever must not meet one in the middle.
+    // Held while a leader's request is processed, and by code that must not overlap with one.
     private readonly AsyncLock _appends = new();
     private readonly AsyncLock _standing = new();
     private readonly TimeSpan _timeout;
@@ -55,9 +56,11 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         }
     }
 
-    /// <summary>Whether this node was elected in its term and has not stepped down, committed anything or not.</summary>
+    /// <summary>
+    /// Whether this node was elected in its term and has not stepped down, even if it has not committed anything yet.
+    /// </summary>
     /// <remarks>
-    /// The library may still name a deposed leader, whose token lives again once it has given a vote.
+    /// The library may still name a deposed leader, whose token becomes active again after it has granted a vote.
     /// </remarks>
     public bool IsLeading => Leader is { IsRemote: false } && !ConsensusToken.IsCancellationRequested
         && (AuditTrail is not PersistentLog log || log.LeaderTerm == Term);
@@ -71,7 +74,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>An index that was committed before this start, though the rows may have lost it in a crash.</summary>
     public long CommittedBeforeStart { private get; set; }
 
-    /// <summary>Sees that the members are those of the log's newest configuration; called when a leader's request may have changed it.</summary>
+    /// <summary>Applies the log's newest configuration. Called when a leader's request may have changed it.</summary>
     public Func<Task> Adopt { get; set; } = static () => Task.CompletedTask;
 
     /// <inheritdoc/>
@@ -90,8 +93,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     }
 
     /// <summary>
-    /// Lets the library count by other members: the voters of a configuration. A node without a vote is out of its list,
-    /// follows, and stands for no election.
+    /// Replaces the library's members with the voters of a configuration. A node without a vote is not in that list; it
+    /// follows, and does not campaign.
     /// </summary>
     /// <param name="configuration">Who the members are from now on.</param>
     /// <param name="mayStand">Whether this node may stand for election, if it has a vote.</param>
@@ -122,17 +125,19 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
         if (gainsVote && mayStand())
         {
-            // From the stand-by of a node without a vote; nothing happens when the library did it itself.
+            // Leave the standby mode of a node without a vote. This does nothing if the library has already left it.
             await RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
         }
 
         Left?.Invoke(gone);
     }
 
-    /// <summary>Told of members that are none any more, or not at that address: whoever hears it closes them.</summary>
+    /// <summary>
+    /// Called with the members that were removed or have changed their address. The handler closes them.
+    /// </summary>
     public Action<IReadOnlyList<PeerMember>>? Left { get; set; }
 
-    /// <summary>Begins anew as a follower.</summary>
+    /// <summary>Restarts this node's follower state.</summary>
     public async Task FollowAnewAsync()
     {
         using var turn = await _standing.TakeAsync().ConfigureAwait(false);
@@ -140,13 +145,14 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         await RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
     }
 
-    /// <summary>A leader's entries, or its heartbeat; the leader is named.</summary>
+    /// <summary>Handles a leader's entries or heartbeat.</summary>
     public async ValueTask<Result<ReplicationStatus>> OnAppendAsync(
         string leader, long term, LogEntry[] entries, long previousIndex, long previousTerm, long committed, CancellationToken token)
     {
         using (await _appends.TakeAsync(token).ConfigureAwait(false))
         {
-            // What a snapshot brought is committed, so every leader has it: its part of the request is skipped.
+            // Entries that a snapshot covers are committed, so every leader has the same ones. Skip that part of the
+            // request.
             if (AuditTrail is PersistentLog { Floor: var floor } && previousIndex < floor.Index)
             {
                 entries = entries[(int)Math.Min(entries.Length, floor.Index - previousIndex)..];
@@ -162,8 +168,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             var result = await AppendEntriesAsync(
                 IdOf(leader) ?? default, term, new EntryProducer(entries), previousIndex, previousTerm, committed, 0, token).ConfigureAwait(false);
 
-            // Before the answer: whoever counts on this node having the entries counts on its going by their configuration.
-            // Not for a deposed leader's request: this node may lead, and count by a list that its log has yet to get.
+            // Adopt before responding: a leader that relies on this node having the entries also relies on it using
+            // their configuration. Skip it for a deposed leader's request, because this node may lead, and use a list
+            // that is not in its log yet.
             if (result.Term <= term)
             {
                 await Adopt().ConfigureAwait(false);
@@ -173,10 +180,10 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         }
     }
 
-    /// <summary>Lets no leader's request in until the result is disposed.</summary>
+    /// <summary>Blocks leaders' requests until the result is disposed.</summary>
     public ValueTask<AsyncLock.Holder> HoldAppendsAsync() => _appends.TakeAsync();
 
-    /// <summary>A candidate, who is named, asks for this node's vote.</summary>
+    /// <summary>Handles a candidate's request for this node's vote.</summary>
     public async ValueTask<Result<bool>> OnVoteAsync(string candidate, long term, long lastIndex, long lastTerm, CancellationToken token)
     {
         if (AuditTrail is PersistentLog log)
@@ -187,13 +194,17 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, 0, token).ConfigureAwait(false);
     }
 
-    /// <summary>Forgets when a leader was last heard: the next candidate is judged by its log and term alone.</summary>
+    /// <summary>
+    /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone.
+    /// </summary>
     public void ForgetHearing() => ElectionControl.ForgetHearing(this);
 
-    /// <summary>Names no leader, until one is heard.</summary>
+    /// <summary>Clears the known leader, until one makes contact.</summary>
     public void ForgetLeader() => ElectionControl.ForgetLeader(this);
 
-    /// <summary>Stands for election now, unless this node leads or has left the term. The result shows later.</summary>
+    /// <summary>
+    /// Starts an election now, unless this node leads or has left the term. It does not wait for the result.
+    /// </summary>
     public async Task StandAsync(long term, CancellationToken token)
     {
         using (await _standing.TakeAsync(token).ConfigureAwait(false))
@@ -206,9 +217,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     }
 
     /// <summary>
-    /// Stands for election as the leader of this term wants. A heartbeat that the leader sent before would make the library
-    /// take this node for a follower that needs nobody's place, and nothing would come of it: none is let in until the election
-    /// has begun.
+    /// Starts an election on the order of this term's leader. Appends are blocked until the election has started,
+    /// because an earlier heartbeat would make the library see a live leader and drop the election.
     /// </summary>
     public async Task TakeOverAsync(long term, CancellationToken token)
     {
@@ -220,7 +230,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         }
     }
 
-    /// <summary>Another node is in a later term: this one goes there too, and leads no more.</summary>
+    /// <summary>Adopts another node's later term, and stops leading.</summary>
     public async Task StepDownAsync(long term)
     {
         var log = (PersistentLog)AuditTrail;
@@ -234,7 +244,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>Gives up the leadership, if this node has it.</summary>
     public ValueTask<bool> OnResignAsync(CancellationToken token) => ResignAsync(token);
 
-    /// <summary>No leader of this node's history sends such entries.</summary>
+    /// <summary>
+    /// Whether the entries would replace committed ones. No leader with this node's history sends such entries.
+    /// </summary>
     private bool ReplacesCommitted(LogEntry[] entries)
     {
         var committed = Math.Max(Math.Max(FirstWrite, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
@@ -264,8 +276,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     }
 
     /// <summary>
-    /// The library answers members alone. But a candidate may have a vote by a configuration that this node lacks yet, and
-    /// then may not win without this node's vote: it is judged by its term and log like any other. The vote itself is kept by name.
+    /// The library responds only to members. But a candidate may be a voter by a configuration that this node lacks,
+    /// and may need this node's vote to win. So it is given a member's id, and judged by its term and log like any
+    /// other. The vote itself is stored by name.
     /// </summary>
     private ClusterMemberId VoterId(string candidate) =>
         IdOf(candidate) ?? (_peers.Voters.FirstOrDefault() is IClusterMember any ? any.Id : default);
@@ -274,8 +287,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         public double HeartbeatThreshold => options.HeartbeatInterval / Shortest(options);
 
-        // The library's timer begins no election, for nothing clears it. It bounds one, and forgets a learner's silent
-        // leader.
+        // The library's timer never starts an election, because ICandidate.IsCleared rejects it. It limits an
+        // election's duration, and makes a learner forget a silent leader.
         public ElectionTimeout ElectionTimeout => new()
         {
             LowerValue = (int)Shortest(options).TotalMilliseconds,

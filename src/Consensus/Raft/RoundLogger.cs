@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// What the library says of each round with a member that is behind or slow is said thousands of times a second under
-/// load: it is of use only to who asks for details. <c>GET /v1/cluster</c> tells how far a member is.
+/// Lowers the library's per-round messages about a slow or lagging member to debug level, because under load they come
+/// thousands of times a second. <c>GET /v1/cluster</c> shows each member's progress.
 /// </summary>
 internal sealed class RoundLogger(ILogger inner) : ILogger
 {
@@ -21,7 +21,7 @@ internal sealed class RoundLogger(ILogger inner) : ILogger
     public void Log<TState>(
         LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
-        // A round that ends with the leadership, or with the node, is no trouble.
+        // A round that is cancelled because the leadership or the node ends is not a problem.
         if (eventId.Id is ReplicationFailed or InstallingSnapshot or SlowMember || exception is OperationCanceledException)
         {
             logLevel = LogLevel.Debug;
@@ -29,7 +29,8 @@ internal sealed class RoundLogger(ILogger inner) : ILogger
 
         if (inner.IsEnabled(logLevel))
         {
-            // As text: for each kind of state, whoever writes it out would be compiled anew, in the middle of an election.
+            // Pass a string. Otherwise the logger would be JIT-compiled for each type of state, in the middle of an
+            // election.
             inner.Log(logLevel, eventId, formatter(state, exception), exception, static (text, _) => text);
         }
     }

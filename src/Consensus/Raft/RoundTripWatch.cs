@@ -2,12 +2,10 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>
-/// Measures how long a member takes to answer, and warns when the election timeout is too short for it.
-/// </summary>
+/// <summary>Measures a member's round-trip time, and warns when the election timeout is too short for it.</summary>
 internal sealed partial class RoundTripWatch(string member, ConsensusOptions options, TimeProvider time, ILogger logger)
 {
-    /// <summary>Fewer slow answers in a row are a pause, or the making of a connection.</summary>
+    /// <summary>Fewer slow responses in a row may be just a pause, or a connection being opened.</summary>
     private const int SlowInARow = 5;
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
@@ -19,10 +17,11 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     /// <summary>The recent round trips.</summary>
     public LatencyWindow Recent { get; } = new();
 
-    /// <summary>A heartbeat or a pre-vote was answered, or was given up, after this time.</summary>
+    /// <summary>Records the duration of a heartbeat or a pre-vote that got a response or timed out.</summary>
     /// <param name="took">The time.</param>
-    /// <param name="isUsual">Whether a heartbeat was answered. The others are rare, and count only if they stay
-    /// slow.</param>
+    /// <param name="isUsual">
+    /// Whether it is a heartbeat that got a response. The other cases are rare, and count only if they stay slow.
+    /// </param>
     public void Add(TimeSpan took, bool isUsual)
     {
         _slow = took > options.ElectionTimeout / 2 ? _slow + 1 : 0;

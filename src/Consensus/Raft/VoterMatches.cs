@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Up to where every voter is known to have this leader's log on its disk. Known for one term and for the same voters: what they had
-/// of an earlier leader's log may have been replaced since, and who becomes a voter may lack what all others have.
+/// Tracks the index up to which every voter has this leader's log on disk. The value holds for one term and one set of
+/// voters: entries of an earlier leader may have been replaced, and a new voter may lack what all others have.
 /// </summary>
 internal sealed class VoterMatches
 {
@@ -13,7 +13,7 @@ internal sealed class VoterMatches
     private readonly Lock _change = new();
     private Known _known = new(0, []);
 
-    /// <summary>Follows the match indexes of the other voters, whoever they are.</summary>
+    /// <summary>Follows the match indexes of the current other voters.</summary>
     public VoterMatches(PeerTable peers, Func<long> currentTerm)
     {
         _others = () => peers.Others;
@@ -63,7 +63,7 @@ internal sealed class VoterMatches
         }
     }
 
-    /// <summary>The term may have ended: who waits in it is told.</summary>
+    /// <summary>Wakes the waiters of a term that has ended.</summary>
     public void LookAtTerm() => Look();
 
     private Known Look()
@@ -79,7 +79,9 @@ internal sealed class VoterMatches
         return known;
     }
 
-    /// <summary>What is known of this term and these voters. Whoever waited for others goes on, and finds out.</summary>
+    /// <summary>
+    /// The state for the current term and voters. Replacing it wakes the old state's waiters, which then check again.
+    /// </summary>
     private Known Newest()
     {
         lock (_change)
@@ -104,10 +106,10 @@ internal sealed class VoterMatches
 
         public ImmutableArray<PeerMember> Others => others;
 
-        /// <summary>What all of them have.</summary>
+        /// <summary>The lowest match index of these voters.</summary>
         public ProgressGate Everywhere { get; } = new(0);
 
-        /// <summary>Whether others count by now.</summary>
+        /// <summary>Whether a newer state has replaced this one.</summary>
         public bool IsOver => _isOver;
 
         public void End()

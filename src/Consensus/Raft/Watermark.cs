@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// The latest term in which a member was, and the last committed index that it had. A member that keeps its disk never
-/// falls below either. For any thread.
+/// The latest term in which a member was seen, and the last committed index that it had. A member that keeps its disk
+/// never falls below either. Thread-safe.
 /// </summary>
 internal sealed class Watermark
 {
@@ -23,7 +23,7 @@ internal sealed class Watermark
         }
     }
 
-    /// <summary>The member is in a term, and has a committed entry on its disk.</summary>
+    /// <summary>Records that the member is in a term, and has a committed entry on its disk.</summary>
     public void Raise(long term, long index)
     {
         lock (_gate)

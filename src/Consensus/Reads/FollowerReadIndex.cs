@@ -5,15 +5,15 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Reads;
 
 /// <summary>
-/// A follower's questions to the leader: one at a time, each for all who wait at the moment it is sent, like the
-/// leader's own read index.
+/// Gets read indexes from the leader, on a follower. One request is in flight at a time, and it serves all callers that
+/// wait when it is sent.
 /// </summary>
 internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement replacement)
 {
     private readonly ConditionalWeakTable<IPeerLink, SharedRound> _rounds = [];
 
-    /// <summary>Asks a node to prove that it leads.</summary>
-    /// <returns>The index to wait for; null when it does not lead, or did not answer.</returns>
+    /// <summary>Requests a read index from the leader.</summary>
+    /// <returns>The index to wait for; null when it does not lead, or did not respond.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public Task<long?> AskAsync(Member leader, CancellationToken cancellation)
     {
@@ -25,8 +25,8 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
         return (_rounds.TryGetValue(link, out var round) ? round : AddRound(link, leader)).JoinAsync(cancellation);
     }
 
-    /// <summary>Asks over a link, for the caller alone.</summary>
-    /// <returns>What the other node proved; null when it does not lead, or did not answer.</returns>
+    /// <summary>Requests a read index over a link, without sharing the request.</summary>
+    /// <returns>The other node's read index; null when it does not lead, or did not respond.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public static async Task<ReadIndexReply?> AskAsync(IPeerLink link, CancellationToken cancellation)
     {

@@ -5,7 +5,8 @@ using RaftCluster.Node.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Reads;
 
 /// <summary>
-/// Proves this node's leadership with a round to the majority, once for all who wait at the moment it begins.
+/// Provides read indexes on the leader. It confirms the leadership with a round to a majority, which serves all callers
+/// that wait when it starts.
 /// </summary>
 internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IRaftLog log, QuorumProbe probe)
 {
@@ -27,10 +28,11 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
             return null;
         }
 
-        // Taken before the round: what was acknowledged before the question is at or below it.
+        // Read before the round, so that every write acknowledged before the call is at or below it.
         var committed = progress.Committed;
 
-        // A follower that asks needs the commit index too, and beside writes the rounds to all run anyway.
+        // Use the cheap probe only when idle. Otherwise a calling follower needs the new commit index too, and writes
+        // run full rounds anyway.
         if (committed == _announced && committed == log.LastIndex
             && await probe.TryProveAsync(committed).ConfigureAwait(false))
         {
@@ -42,7 +44,8 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
             ValueTask round;
             do
             {
-                // Completed at once, it is the library's word on a round that had begun before it was asked: that proves nothing.
+                // A task that is already complete belongs to a round that started before this call, which proves
+                // nothing.
                 round = raft.ForceReplicationAsync();
             }
             while (round.IsCompletedSuccessfully);

@@ -6,13 +6,14 @@ using RaftCluster.Node.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Reads;
 
 /// <summary>
-/// Proves leadership by a heartbeat to the nearest voters, just as many as a majority needs. The library's round wakes
-/// every voter, and changes threads four times. In any doubt this one proves nothing, and leaves it to that round.
+/// The fast path of a read index: confirms the leadership with a heartbeat to only as many of the nearest voters as a
+/// majority needs. The library's round wakes every voter, and switches threads four times. In any doubt the probe
+/// fails, and the caller falls back to that round.
 /// </summary>
 internal sealed class QuorumProbe(
     string self, RaftNode raft, IRaftLog log, ConfigurationStore configurations, PeerTable peers, TimeProvider time)
 {
-    /// <summary>A voter that hangs delays one read by this time. Later reads pass it over.</summary>
+    /// <summary>A voter that hangs delays one read by this time. Later reads skip it.</summary>
     private static readonly TimeSpan _limit = TimeSpan.FromMilliseconds(20);
 
     /// <summary>A slower voter would often miss the limit, and its distance hides what the probe saves.</summary>
@@ -39,7 +40,8 @@ internal sealed class QuorumProbe(
             }
         }
 
-        // A majority of the members of two changes ago need not share a node with one of today's.
+        // Check that the configuration is unchanged. A majority from two changes ago need not overlap with a current
+        // one.
         return raft.Term == term && configurations.Newest(log).Index == members.Index;
     }
 

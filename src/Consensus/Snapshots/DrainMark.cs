@@ -12,10 +12,10 @@ internal sealed class DrainMark(IDisk disk, string data)
 
     private readonly string _path = Path.Combine(data, FileName);
 
-    /// <summary>Whether it is there.</summary>
+    /// <summary>Whether the file exists.</summary>
     public bool IsSet => SmallFile.Read(disk, _path) is not null;
 
-    /// <summary>Makes or removes it, on the disk when this returns.</summary>
+    /// <summary>Creates or removes the file, durably.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public void Set(bool drained)
     {

@@ -7,8 +7,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// A small file of the data folder that notes the history's first write. The rows of a young cluster may be in memory
-/// only: after a crash, this alone says that anything in the log was committed.
+/// A small file in the data folder that records the history's first write. The rows of a young cluster may be in memory
+/// only, so after a crash only this file shows that anything in the log was committed.
 /// </summary>
 internal sealed class FirstWrite
 {
@@ -21,7 +21,7 @@ internal sealed class FirstWrite
     private readonly IRaftLog _log;
     private volatile Noted _noted = new(0, 0, 0);
 
-    /// <summary>Reads it, and removes one that is not of this log.</summary>
+    /// <summary>Reads the file, and removes it if it does not belong to this log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public FirstWrite(IDisk disk, string data, IRaftLog log)
     {
@@ -41,13 +41,13 @@ internal sealed class FirstWrite
         disk.SyncFolder(data);
     }
 
-    /// <summary>Its entry; 0 if this node did not apply it.</summary>
+    /// <summary>The index of the first write; 0 if this node did not apply it.</summary>
     public long Index => _noted is { Term: > 0 } noted ? noted.Index : 0;
 
     /// <summary>Its time; 0 if it is not known.</summary>
     public long Time => _noted.Time;
 
-    /// <summary>The time that a folder notes; 0 for none. It changes nothing.</summary>
+    /// <summary>Reads the time that a folder records, without changing anything; 0 for none.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static long TimeIn(IDisk disk, string data) =>
         SmallFile.Read(disk, Path.Combine(data, FileName)) is { } bytes ? Decode(bytes)?.Time ?? 0 : 0;
@@ -65,7 +65,7 @@ internal sealed class FirstWrite
     /// entry, also before it knows that they are committed.
     /// </summary>
     /// <param name="other">What the other node knows.</param>
-    /// <param name="applied">Where this node's rows are.</param>
+    /// <param name="applied">This node's applied position.</param>
     public bool IsMissing(Lineage other, AppliedPosition applied)
     {
         if (!other.HasWrites || LineageAt(applied).HasWrites)
@@ -84,7 +84,7 @@ internal sealed class FirstWrite
         return true;
     }
 
-    /// <summary>The first write was applied, and left the rows at this position.</summary>
+    /// <summary>Records the first write, which left the rows at this position.</summary>
     public void Note(AppliedPosition position)
     {
         lock (_gate)
@@ -96,14 +96,16 @@ internal sealed class FirstWrite
         }
     }
 
-    /// <summary>A snapshot is about to be installed, whose sender knows this time of the first write.</summary>
+    /// <summary>
+    /// Adopts the time of the first write from the sender of a snapshot that is about to be installed.
+    /// </summary>
     public void Inherit(long time)
     {
         lock (_gate)
         {
             if (time > 0 && _noted.Time == 0)
             {
-                // No entry has term 0, so after a start this counts only if the log begins behind a snapshot.
+                // No entry has term 0, so after a restart this record is kept only if the log starts after a snapshot.
                 Write(new Noted(Index: 1, Term: 0, time));
             }
         }
@@ -123,7 +125,7 @@ internal sealed class FirstWrite
         }
         catch (DiskException)
         {
-            // Without the file this node says less, and nothing wrong.
+            // Without the file this node knows less, but nothing wrong.
         }
     }
 

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
-/// <summary>What the core of agreement needs of a node's disk.</summary>
+/// <summary>What the core of consensus needs from a node's storage.</summary>
 internal interface ICoreStorage
 {
     /// <summary>The log.</summary>
@@ -16,7 +16,7 @@ internal interface ICoreStorage
     /// <summary>The lists of members.</summary>
     ConfigurationStore Configurations { get; }
 
-    /// <summary>Where the rows stand.</summary>
+    /// <summary>The position up to which the rows are applied.</summary>
     AppliedPosition Applied { get; }
 
     /// <summary>Whether the folder was empty and the node has not caught up since: it may have lost its disk.</summary>
@@ -28,6 +28,6 @@ internal interface ICoreStorage
     /// <summary>Whether the node is drained; on the disk when it is set.</summary>
     bool IsDrained { get; set; }
 
-    /// <summary>Notes on the disk that the node has caught up.</summary>
+    /// <summary>Records on the disk that the node has caught up.</summary>
     void EndRebuild();
 }

@@ -3,15 +3,15 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// A snapshot on its way in, file by file, into a folder of its own. A file has its name when all of it is on the disk;
-/// so after a break the next byte wanted is known, and after a crash the next file.
+/// A snapshot that is being received, file by file, into its own folder. A file gets its final name when all of it is
+/// on disk. So a transfer resumes at the next byte after a broken connection, and at the next file after a crash.
 /// </summary>
 internal sealed class IncomingSnapshot : IDisposable
 {
-    /// <summary>What stands behind the name of a file that is not whole yet.</summary>
+    /// <summary>The suffix of a file that is not complete yet.</summary>
     public const string Unfinished = ".part";
 
-    // Brought to disk a little at a time: one large sync would hold up those of the log.
+    // Sync a little at a time, because one large sync would delay the log's syncs.
     private const int SyncBytes = 4 << 20;
 
     private readonly IDisk _disk;
@@ -24,10 +24,10 @@ internal sealed class IncomingSnapshot : IDisposable
 
     public SnapshotManifest Manifest { get; }
 
-    /// <summary>The number of the file wanted next; as many as there are when all is here.</summary>
+    /// <summary>The number of the next file to receive; the number of files when all are complete.</summary>
     public int File { get; private set; }
 
-    /// <summary>Where in that file.</summary>
+    /// <summary>The next offset to receive in that file.</summary>
     public long Offset { get; private set; }
 
     /// <summary>How many bytes are here.</summary>
@@ -36,7 +36,7 @@ internal sealed class IncomingSnapshot : IDisposable
     /// <summary>Whether all of it is here, and on the disk.</summary>
     public bool IsComplete => File == Manifest.Files.Length;
 
-    /// <summary>Goes on with what a folder has, or begins.</summary>
+    /// <summary>Resumes with the files that a folder has, or starts an empty one.</summary>
     /// <exception cref="DiskException">The disk failed, or is full.</exception>
     public static IncomingSnapshot Open(IDisk disk, string folder, SnapshotManifest manifest)
     {
@@ -50,14 +50,15 @@ internal sealed class IncomingSnapshot : IDisposable
 
         if (file > 0)
         {
-            // The process may have ended between naming a file and syncing the folder: what counts as here must stay.
+            // The process may have ended between renaming a file and syncing the folder. Files that count as received
+            // must be durable.
             disk.SyncFolder(folder);
         }
 
         return new IncomingSnapshot(disk, folder, manifest, file);
     }
 
-    /// <summary>Takes the next bytes.</summary>
+    /// <summary>Writes the next bytes.</summary>
     /// <exception cref="InvalidDataException">They are more than the file has.</exception>
     /// <exception cref="DiskException">The disk failed, or is full.</exception>
     public void Take(ReadOnlySpan<byte> bytes)

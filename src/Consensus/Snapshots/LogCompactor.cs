@@ -6,9 +6,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Keeps the log from growing for ever. When it has grown by so much, or it has been so long, the rows are brought to
-/// disk where they stand, which is this node's snapshot, and the log is cut behind them. While the disk is low, that happens
-/// as soon as it gives a segment back. Between snapshots it notes how far the log is committed.
+/// Keeps the log from growing for ever. When the log has grown enough, or enough time has passed, it flushes the rows
+/// to disk, which is this node's snapshot, and drops the log before them. While the disk is low, it does so as soon as
+/// that frees a segment. Between snapshots it records how far the log is committed.
 /// </summary>
 internal sealed partial class LogCompactor(
     IStateMachine machine, IRaftLog log, CommitNote commitNote, ConfigurationStore configurations, SnapshotShelf shelf,
@@ -22,7 +22,7 @@ internal sealed partial class LogCompactor(
     private long _index = machine.Persisted.Index;
     private long _at = time.GetTimestamp();
 
-    /// <summary>Begins to look after the log.</summary>
+    /// <summary>Starts the background task.</summary>
     public void Start() =>
         _running = BackgroundTasks.RunAsync("log compaction", OnFailure.EndNode, _ => RunAsync(), _stopping.Token);
 
@@ -45,14 +45,14 @@ internal sealed partial class LogCompactor(
                 commitNote.Write(applied.Index, applied.Term);
                 if (IsDue())
                 {
-                    // RocksDB writes out what is in memory, which may take a while; writes go on meanwhile.
+                    // RocksDB flushes its memory, which may take a while. Writes continue meanwhile.
                     await Task.Run(TakeSnapshot, CancellationToken.None).ConfigureAwait(false);
                 }
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The node stops.
+            // The node is stopping.
         }
         catch (StorageException failed)
         {
@@ -67,8 +67,8 @@ internal sealed partial class LogCompactor(
     }
 
     /// <summary>
-    /// Whether the disk is low and cutting the log gives it room: more than the one segment that stays in any case, and not
-    /// more in memory than the disk can take.
+    /// Whether the disk is low and compaction would free space: a segment can be dropped, and the disk can take the
+    /// rows that must be flushed first.
     /// </summary>
     private bool GivesRoom() =>
         options.Room?.Invoke() is { IsLow: true } room

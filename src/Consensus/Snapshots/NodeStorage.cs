@@ -8,9 +8,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// All that a node keeps on its disk, opened together: the rows, the log, the term and the vote. A start finishes an
-/// installation that a crash cut off. Rows or a log that are damaged are set aside, and the node begins anew, to be
-/// rebuilt from the others, when there are others; a damaged vote ends it, for no other node knows it.
+/// All that a node stores on disk, opened together: the rows, the log, the term and the vote. Opening finishes a
+/// snapshot installation that a crash interrupted. If the rows or the log are damaged and there are other nodes, they
+/// are set aside and the node is rebuilt from the others. A damaged vote ends the node, because no other node knows it.
 /// </summary>
 public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 {
@@ -63,14 +63,18 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
     void ICoreStorage.EndRebuild() => Folders.EndRebuild();
 
-    /// <summary>Opens a data folder, or begins a new one.</summary>
+    /// <summary>Opens a data folder, or initializes a new one.</summary>
     /// <param name="data">The folder; the caller has it locked.</param>
-    /// <param name="initial">The members in which the cluster began, for a node that knows no later ones: those it may be rebuilt from.</param>
+    /// <param name="initial">
+    /// The initial members of the cluster, for a node that knows no later ones. It may be rebuilt from them.
+    /// </param>
     /// <param name="rebuild">Whether to set aside what is there, as if it were damaged.</param>
-    /// <param name="segmentBytes">How large the log's files are: it is cut by whole ones.</param>
+    /// <param name="segmentBytes">The size of the log's segment files. The log is compacted in whole files.</param>
     /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.</param>
-    /// <param name="warn">Told what was found damaged, and where it was set aside.</param>
-    /// <param name="synced">Told how long each sync of the log took, and how many bytes were written since the one before.</param>
+    /// <param name="warn">Receives a message about what was found damaged, and where it was set aside.</param>
+    /// <param name="synced">
+    /// Called with the duration of each sync of the log, and the bytes written since the previous one.
+    /// </param>
     /// <exception cref="StorageException">The rows can't be opened, for another reason than damage.</exception>
     /// <exception cref="LogFailedException"><paramref name="stop"/> returned.</exception>
     public static async Task<NodeStorage> OpenAsync(
@@ -139,7 +143,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
-    /// <summary>Notes who the members are in the data folder of a node that joins them.</summary>
+    /// <summary>Stores the configuration in the data folder of a node that joins a cluster.</summary>
     /// <param name="data">The folder.</param>
     /// <param name="committed">The configuration it was given.</param>
     /// <param name="stop">Ends the process when the disk fails; <see cref="FailStop.Now"/> when null.</param>
@@ -157,7 +161,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
-    /// <summary>The configuration that counted at the last entry this node has applied: certainly a committed one.</summary>
+    /// <summary>The configuration in effect at the last applied entry, which is certainly committed.</summary>
     public ConfigurationAt Committed => Configurations.NewestUpTo(_log, Rows.Applied.Index);
 
     /// <summary>The newest configuration in this node's log.</summary>
@@ -179,9 +183,12 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
-    /// <summary>The rows turned out damaged, and the process ends: where there are others, the next start rebuilds this node from them.</summary>
+    /// <summary>
+    /// Records that the rows are damaged, before the process ends. If there are other nodes, the next start rebuilds
+    /// this one from them.
+    /// </summary>
     /// <param name="reason">What is damaged, and where.</param>
-    /// <returns>What there is to say of that.</returns>
+    /// <returns>The message with which to exit.</returns>
     public string NoteDamage(string reason)
     {
         if (Configurations.Last!.Configuration.Members.Length == 1)
@@ -213,7 +220,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         SegmentedLog? log = null;
         try
         {
-            // Side by side: each of them waits for the disk, and neither needs the other.
+            // Open the rows and the log in parallel: both wait for the disk, and neither needs the other.
             var opening = Task.Run(() => OpenRows(folders.Current, mayRebuild));
             try
             {
@@ -243,7 +250,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             }
             catch (StorageException)
             {
-                // What went wrong first decides what is to be done.
+                // The first exception decides what happens next.
             }
 
             if (log is not null)
@@ -298,7 +305,9 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
-    /// <summary>Sees that rows and log belong together, and finishes what a crash left of an installation.</summary>
+    /// <summary>
+    /// Checks that the rows and the log belong together, and finishes a snapshot installation that a crash interrupted.
+    /// </summary>
     private static async Task MatchAsync(StoreFolders folders, RowStore rows, SegmentedLog log, Action<int, string> stop, bool mayRebuild)
     {
         if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < rows.Applied.Index)
@@ -312,13 +321,17 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
 
         var applied = rows.Applied;
-        var wrong =
-            applied.Index > log.LastIndex || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term)
-                ? $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
-                    + "does not have it: one of the two is not this node's, or lost its end"
-            : applied.Index < log.FirstIndex - 1
-                ? $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end"
-            : null;
+        string? wrong = null;
+        if (applied.Index > log.LastIndex || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term))
+        {
+            wrong = $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
+                + "does not have it: one of the two is not this node's, or lost its end";
+        }
+        else if (applied.Index < log.FirstIndex - 1)
+        {
+            wrong = $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
+        }
+
         if (wrong is null)
         {
             return;
@@ -334,6 +347,6 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         throw new LogFailedException(ExitCode.Corrupt, wrong);
     }
 
-    /// <summary>What is on the disk can't be trusted, but the others have it.</summary>
+    /// <summary>The local data is damaged, and can be rebuilt from the other nodes.</summary>
     private sealed class DamageException(string message) : Exception(message);
 }

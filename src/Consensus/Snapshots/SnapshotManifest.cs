@@ -12,11 +12,11 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <param name="Length">Its length in bytes.</param>
 internal readonly record struct SnapshotFile(string Name, long Length);
 
-/// <summary>What a snapshot consists of, and where in the history it stands.</summary>
-/// <param name="Id">Chosen at random when it was taken: what is received of it is never continued with another one.</param>
-/// <param name="Position">The position its rows stand at.</param>
+/// <summary>Describes a snapshot: its files, and its position in the history.</summary>
+/// <param name="Id">A random id, so that a partial transfer is never continued with a different snapshot.</param>
+/// <param name="Position">The applied position of its rows.</param>
 /// <param name="Files">Its files, in the order they are sent.</param>
-/// <param name="Configuration">Who the members were there: the entry that says so may be in nobody's log any more.</param>
+/// <param name="Configuration">The configuration at that position. Its entry may no longer be in any log.</param>
 internal sealed record SnapshotManifest(
     UInt128 Id, AppliedPosition Position, ImmutableArray<SnapshotFile> Files, ConfigurationAt Configuration)
 {
@@ -26,12 +26,14 @@ internal sealed record SnapshotManifest(
     /// <summary>The length of all files together, in bytes.</summary>
     public long Bytes => Files.Sum(file => file.Length);
 
-    /// <summary>How many bytes come before a place in it.</summary>
+    /// <summary>The number of bytes before an offset in one of the files.</summary>
     /// <param name="file">The file's number.</param>
     /// <param name="offset">Where in the file.</param>
     public long BytesBefore(int file, long offset) => Files.Take(file).Sum(whole => whole.Length) + offset;
 
-    /// <summary>As it travels, and as a receiver keeps it: docs/internals/formats/peer.md.</summary>
+    /// <summary>
+    /// Encodes the manifest for the wire and for the receiver's disk: docs/internals/formats/peer.md.
+    /// </summary>
     public byte[] Encode()
     {
         var names = Files.Select(file => Encoding.UTF8.GetBytes(file.Name)).ToArray();
@@ -61,7 +63,9 @@ internal sealed record SnapshotManifest(
     }
 
     /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
-    /// <exception cref="InvalidDataException">It is not that, or names a file that no snapshot has.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The bytes are not a manifest, or name a file that no snapshot may have.
+    /// </exception>
     public static SnapshotManifest Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new FrameReader(bytes);
@@ -75,7 +79,7 @@ internal sealed record SnapshotManifest(
         }
 
         var files = ImmutableArray.CreateBuilder<SnapshotFile>((int)count);
-        var names = new HashSet<string>(StringComparer.OrdinalIgnoreCase); // As file systems compare that are not exact.
+        var names = new HashSet<string>(StringComparer.OrdinalIgnoreCase); // Some file systems ignore case.
         var room = long.MaxValue;
         for (var at = 0; at < count; at++)
         {

@@ -4,13 +4,13 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
-/// <summary>Receives a leader's snapshot, one piece at a time, and has it installed when all of it is here.</summary>
+/// <summary>Receives a leader's snapshot in chunks, and has it installed when it is complete.</summary>
 /// <param name="folders">Where it is kept.</param>
-/// <param name="currentTerm">This node's term: an older leader is refused.</param>
-/// <param name="has">Whether this node has come as far as a position without it.</param>
-/// <param name="install">Puts what was received in the rows' place.</param>
+/// <param name="currentTerm">This node's term: an older leader is rejected.</param>
+/// <param name="has">Whether this node has reached a position without the snapshot.</param>
+/// <param name="install">Replaces the rows with the received snapshot.</param>
 /// <param name="stop">Ends the process when the disk fails.</param>
-/// <param name="measures">What it counts.</param>
+/// <param name="measures">The metrics.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class SnapshotReceiver(
     StoreFolders folders,
@@ -25,14 +25,14 @@ internal sealed partial class SnapshotReceiver(
     private int _tenths;
     private bool _lacksRoom;
 
-    /// <summary>Looks at the disk; null when that is not watched.</summary>
+    /// <summary>Measures the free disk space; null when it is not monitored.</summary>
     public Func<Room>? Room { private get; init; }
 
-    /// <summary>How far a snapshot has come in; null when none is.</summary>
+    /// <summary>The progress of the snapshot that is being received; null for none.</summary>
     public SnapshotProgress? Progress { get; private set; }
 
-    /// <summary>Answers one frame of the snapshots' channel.</summary>
-    /// <exception cref="InvalidDataException">It is none, or was changed on its way.</exception>
+    /// <summary>Handles one frame of the snapshot channel.</summary>
+    /// <exception cref="InvalidDataException">The frame is invalid, or was corrupted in transit.</exception>
     public async ValueTask<byte[]> AnswerAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
     {
         using var turn = await _mutex.TakeAsync(token).ConfigureAwait(false);
@@ -56,7 +56,7 @@ internal sealed partial class SnapshotReceiver(
         }
     }
 
-    /// <summary>Waits until nothing is being received or installed, and takes the turn for good.</summary>
+    /// <summary>Waits until nothing is being received or installed, and keeps the lock for good.</summary>
     public async ValueTask DisposeAsync() => await _mutex.TakeAsync().ConfigureAwait(false);
 
     private SnapshotReply Begin(ReadOnlySpan<byte> body)
@@ -87,7 +87,7 @@ internal sealed partial class SnapshotReceiver(
         return Wanted(incoming);
     }
 
-    /// <summary>The old rows stay until the new ones are whole, so both must fit.</summary>
+    /// <summary>Checks the free space. The old rows stay until the new ones are complete, so both must fit.</summary>
     private string? RefuseRoom(long missing)
     {
         var (room, lacked) = (Room?.Invoke(), _lacksRoom);
@@ -123,7 +123,7 @@ internal sealed partial class SnapshotReceiver(
             Note(incoming);
         }
 
-        // Anything else was sent before a break: what is wanted now is said anyway.
+        // Any other chunk was sent before an interruption. The response names the next position in either case.
         return Wanted(incoming);
     }
 
@@ -161,7 +161,9 @@ internal sealed partial class SnapshotReceiver(
         }
     }
 
-    /// <summary>The node's own writes need the room more.</summary>
+    /// <summary>
+    /// Discards the partial snapshot on a full disk, because the node's own writes need the space more.
+    /// </summary>
     private SnapshotReply LetGo(DiskException full)
     {
         try

@@ -7,8 +7,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Sends a copy of the rows to a follower whose next entry is not in this node's log any more. It runs beside the rounds
-/// of replication, over a connection of its own, and acknowledges nothing.
+/// Sends a snapshot to a follower whose next entry was compacted from this node's log. It runs outside the replication
+/// rounds, on its own connection, and never counts as an acknowledgement.
 /// </summary>
 internal sealed partial class SnapshotSender(
     Member to, IPeerLink link, IRaftLog log, SnapshotShelf shelf, TokenBucket rate, Func<long> currentTerm,
@@ -28,10 +28,10 @@ internal sealed partial class SnapshotSender(
     private TimeSpan _pause;
     private long _endedAt;
 
-    /// <summary>How far it has come; null when nothing is being sent.</summary>
+    /// <summary>The progress of the transfer; null when nothing is being sent.</summary>
     public SnapshotProgress? Progress { get; private set; }
 
-    /// <summary>The follower needs a snapshot: begins to send one, unless that is under way, or failed a moment ago.</summary>
+    /// <summary>Starts to send a snapshot, unless a transfer is running or has just failed.</summary>
     public void Need(long term)
     {
         if (_disposing.IsCancellationRequested
@@ -67,8 +67,8 @@ internal sealed partial class SnapshotSender(
         }
         catch (SnapshotRefusedException full) when (full.LacksRoom)
         {
-            // The copy would hold the room of rows that are deleted meanwhile, and a later one may fit.
-            // Making one reads all rows, so that takes a tenth of the time at most.
+            // Drop the copy: it would pin the space of rows that are deleted meanwhile, and a later one may fit. Making
+            // a copy reads all rows, so pause long enough to spend at most a tenth of the time on that.
             shelf.Expire(_begun!);
             var rest = time.GetElapsedTime(startedAt) * 10;
             (_begun, _pause) = (null, rest > _longestPause ? rest : _longestPause);
@@ -95,7 +95,7 @@ internal sealed partial class SnapshotSender(
         }
         catch (OperationCanceledException) when (_disposing.IsCancellationRequested)
         {
-            // This node stops.
+            // This node is stopping.
         }
         catch (Exception unexpected)
         {
@@ -145,13 +145,13 @@ internal sealed partial class SnapshotSender(
         }
         catch (SnapshotRefusedException) when (currentTerm() == term)
         {
-            // It may have rotted since it was made, and with it the rows, whose files it shares.
+            // The copy may have been corrupted since it was made, and with it the rows, whose files it shares.
             await Task.Run(() => RowStore.Verify(copy.Folder), token).ConfigureAwait(false);
             throw;
         }
     }
 
-    /// <summary>Sends the rest of the file that the receiver asks for.</summary>
+    /// <summary>Sends the rest of the file that the receiver requests.</summary>
     private async Task<SnapshotReply> SendFileAsync(
         ShelvedSnapshot copy, SnapshotReply wanted, long term, CancellationToken token)
     {

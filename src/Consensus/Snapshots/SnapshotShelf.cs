@@ -6,17 +6,20 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Copies of this node's rows that are being sent. Several followers share one; it stays for a while after its last use,
-/// so that a transfer that broke off goes on with it, and the log behind it is kept as long.
+/// Caches the checkpoints (copies) of this node's rows that are being sent. Several followers share one copy. It stays
+/// for a while after its last use, so that an interrupted transfer can resume, and the log after it is retained as
+/// long.
 /// </summary>
 internal sealed class SnapshotShelf(
     IStateMachine machine, StoreFolders folders, Func<long, ConfigurationAt> configurationAt, TimeProvider time, Action<string, string> gone)
     : IAsyncDisposable
 {
-    /// <summary>How long a copy stays when nobody uses it.</summary>
+    /// <summary>How long an unused copy stays.</summary>
     private static readonly TimeSpan _linger = TimeSpan.FromMinutes(1);
 
-    /// <summary>How old a copy may be for a new transfer to begin with it: the younger, the less of the log follows it.</summary>
+    /// <summary>
+    /// The maximum age of a copy for a new transfer. The younger the copy, the less of the log must follow it.
+    /// </summary>
     private static readonly TimeSpan _fresh = TimeSpan.FromMinutes(5);
 
     private readonly AsyncLock _making = new();
@@ -24,7 +27,9 @@ internal sealed class SnapshotShelf(
     private readonly List<ShelvedSnapshot> _copies = [];
     private bool _disposed;
 
-    /// <summary>The lowest index that a copy stands at; null when there is none. The log must keep what comes after it.</summary>
+    /// <summary>
+    /// The lowest index of any copy; null when there is none. The log must keep the entries after it.
+    /// </summary>
     public long? Lowest
     {
         get
@@ -36,9 +41,11 @@ internal sealed class SnapshotShelf(
         }
     }
 
-    /// <summary>A copy to send, made now or lately. Its user returns it.</summary>
-    /// <param name="atLeast">The index it must at least stand at.</param>
-    /// <param name="begun">The one that the receiver has begun with: it is gone on with, however old; null for none.</param>
+    /// <summary>Returns a new or recent copy. The caller must pass it to <see cref="Return"/>.</summary>
+    /// <param name="atLeast">The minimum index of the copy.</param>
+    /// <param name="begun">
+    /// The copy of an interrupted transfer, which is reused however old it is; null for none.
+    /// </param>
     /// <param name="token">Ends the wait for one that another user is making.</param>
     /// <exception cref="StorageException">The copy can't be made, or is damaged: its files are those of this node's rows.</exception>
     public async Task<ShelvedSnapshot> TakeAsync(long atLeast, ShelvedSnapshot? begun, CancellationToken token)
@@ -49,7 +56,7 @@ internal sealed class SnapshotShelf(
             return made;
         }
 
-        // RocksDB writes out what is in memory first: not on a thread that others wait for.
+        // RocksDB flushes its memory first, so this must not run on a thread that others wait for.
         var copy = await Task.Run(Make, CancellationToken.None).ConfigureAwait(false);
         lock (_gate)
         {
@@ -71,7 +78,7 @@ internal sealed class SnapshotShelf(
         }
     }
 
-    /// <summary>Waits until no copy is being made, and lets none be made any more.</summary>
+    /// <summary>Waits until no copy is being made, and prevents new ones.</summary>
     public async ValueTask DisposeAsync()
     {
         await _making.TakeAsync().ConfigureAwait(false);
@@ -108,7 +115,7 @@ internal sealed class SnapshotShelf(
         var position = machine.Checkpoint(folder);
         try
         {
-            // A rotten block of this node's must not become the only one that all have.
+            // Verify, so that a corrupt block of this node does not spread to all others.
             RowStore.Verify(folder);
         }
         catch (StorageException)
@@ -138,12 +145,12 @@ internal sealed class SnapshotShelf(
         }
         catch (IOException left)
         {
-            // It costs room until the next start, and nothing else.
+            // The folder only occupies disk space until the next start.
             gone(folder, left.Message);
         }
     }
 
-    /// <summary>Removes a copy, unless somebody uses it.</summary>
+    /// <summary>Removes a copy, unless it is in use.</summary>
     public void Expire(ShelvedSnapshot copy)
     {
         lock (_gate)
@@ -160,7 +167,7 @@ internal sealed class SnapshotShelf(
     }
 }
 
-/// <summary>A copy of the rows on the shelf.</summary>
+/// <summary>A copy of the rows in a <see cref="SnapshotShelf"/>.</summary>
 internal sealed class ShelvedSnapshot(string folder, SnapshotManifest manifest, long madeAt)
 {
     public string Folder => folder;
@@ -169,9 +176,9 @@ internal sealed class ShelvedSnapshot(string folder, SnapshotManifest manifest, 
 
     public long MadeAt => madeAt;
 
-    /// <summary>How many send it now. Guarded by the shelf.</summary>
+    /// <summary>The number of current users. Guarded by the cache's lock.</summary>
     public int Users { get; set; }
 
-    /// <summary>Removes it when nobody has used it for a while. Guarded by the shelf.</summary>
+    /// <summary>Removes the copy when it has been unused for a while. Guarded by the cache's lock.</summary>
     public ITimer? Expiry { get; set; }
 }

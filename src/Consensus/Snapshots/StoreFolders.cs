@@ -10,15 +10,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// The folders of rows in a node's data folder: the one in use, one that a snapshot is being received into, copies that
-/// are being sent. What no pointer names is what a crash left behind, and goes at the next start.
+/// Manages the row folders in a node's data folder: the one in use, the one that receives a snapshot, and the copies
+/// that are being sent. It also records the phase of a rebuild in the <see cref="StorePointer"/>. A folder that no
+/// pointer names was left by a crash, and is removed at the next start.
 /// </summary>
 internal sealed class StoreFolders
 {
-    /// <summary>How the names of copies begin that are being sent.</summary>
+    /// <summary>The name prefix of copies that are being sent.</summary>
     public const string CopyPrefix = "copy.";
 
-    /// <summary>How the names of folders begin into which damaged logs were set aside.</summary>
+    /// <summary>The name prefix of the folders into which damaged logs are set aside.</summary>
     public const string AsidePrefix = "damaged.";
 
     private const string IncomingName = "incoming";
@@ -52,7 +53,7 @@ internal sealed class StoreFolders
     {
         disk.CreateFolder(data);
 
-        // What an earlier process named last may be in the system's memory only, and things are removed on its strength.
+        // An earlier process's last renames may be in the page cache only, and the removals below depend on them.
         disk.SyncFolder(data);
         var wasEmpty = !disk.List(data).Contains(StorePointer.FileName)
             && !disk.ListFolders(data).Any(name => name == LogFolder.Name || name == StorePointer.First.Folder);
@@ -88,7 +89,9 @@ internal sealed class StoreFolders
         _disk.SyncFolder(_data);
     }
 
-    /// <summary>Begins to receive a snapshot, or goes on with it; what was received of another one is let go.</summary>
+    /// <summary>
+    /// Starts to receive a snapshot, or resumes it. A partial transfer of another snapshot is discarded.
+    /// </summary>
     public IncomingSnapshot Receive(SnapshotManifest manifest)
     {
         if (Incoming is { } begun && begun.Manifest.Id == manifest.Id && begun.Manifest.Files.SequenceEqual(manifest.Files))
@@ -102,7 +105,7 @@ internal sealed class StoreFolders
         return Incoming = IncomingSnapshot.Open(_disk, Path.Combine(_data, name), manifest);
     }
 
-    /// <summary>Lets go of what was received.</summary>
+    /// <summary>Discards the partly received snapshot.</summary>
     public void Forget()
     {
         if (Incoming is { } begun)
@@ -132,8 +135,8 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// The rows turned out damaged while they were in use, so the process ends: leaves a note, upon which the next start
-    /// rebuilds the node from the others, though the rows may open without a complaint.
+    /// Records that the rows in use are damaged, before the process ends. The next start then rebuilds the node from
+    /// the others, even if the rows open without an error.
     /// </summary>
     public void NoteDamage(string reason)
     {
@@ -141,8 +144,8 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// Damage was found: from now on this node counts as one that has nothing, until it has caught up. What was set aside
-    /// at an earlier time goes.
+    /// Starts a rebuild after damage was found. The node counts as empty until it has caught up. Logs that were set
+    /// aside earlier are removed.
     /// </summary>
     public void BeginRebuild(string reason)
     {
@@ -160,7 +163,9 @@ internal sealed class StoreFolders
         Point(_ => new StorePointer(Next(StorePrefix), 0, 0, RebuildPhase.Clearing, reason));
     }
 
-    /// <summary>Sets the log's files aside, where an operator can look at them, or goes on with that after a crash.</summary>
+    /// <summary>
+    /// Moves the log's files aside, where an operator can inspect them, or resumes that after a crash.
+    /// </summary>
     /// <param name="log">The log's folder.</param>
     /// <returns>Where they are now.</returns>
     public string SetAside(string log)
@@ -173,7 +178,7 @@ internal sealed class StoreFolders
         {
             _disk.CreateFolder(folder);
 
-            // The newest first: what a crash leaves then is a log without its end, never one with a gap.
+            // Move the newest first, so that a crash leaves a log without its end, never one with a gap.
             foreach (var name in names.AsEnumerable().Reverse().Select(LogFolder.SegmentName))
             {
                 _disk.Rename(Path.Combine(log, name), Path.Combine(folder, name));
@@ -190,10 +195,15 @@ internal sealed class StoreFolders
     /// <summary>Whether the log is gone from a folder of a node that had one.</summary>
     public bool LacksLog => !WasEmpty && Pointer.Phase == RebuildPhase.None && LogFolder.IsGone(_disk, _data);
 
-    /// <summary>The log is gone, and what the node acknowledged and whom it voted for with it: it counts for nothing until it has caught up.</summary>
+    /// <summary>
+    /// Records that the log is gone, with the node's acknowledgements and its vote. The node does not count until it
+    /// has caught up.
+    /// </summary>
     public void BeginWithoutLog(string reason) => Point(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
 
-    /// <summary>Whether a log that was gone is there again: the one that was noted last, not the one begun in its place.</summary>
+    /// <summary>
+    /// Whether a missing log is back: the one that the sync marker names, not the one that was created in its place.
+    /// </summary>
     public bool HasLogAgain()
     {
         if (Pointer.Phase != RebuildPhase.WithoutLog || SyncNote.Read(_disk, _data) is not { } noted || LogFolder.IsGone(_disk, _data))
@@ -206,25 +216,25 @@ internal sealed class StoreFolders
             && LogFolder.SaltOf(_disk, Path.Combine(folder, LogFolder.SegmentName(noted.Sequence))) == noted.Salt;
     }
 
-    /// <summary>The log is there again, and the node has all that it ever had.</summary>
+    /// <summary>Records that the log is back, so the node has lost nothing.</summary>
     public void EndWithoutLog() => Point(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
 
-    /// <summary>The node has caught up: it counts again.</summary>
+    /// <summary>Records that the node has caught up, and counts again.</summary>
     public void EndRebuild()
     {
         if (Pointer.IsMending)
         {
-            SyncNote.Remove(_disk, _data); // It is of the log that was lost.
+            SyncNote.Remove(_disk, _data); // It describes the log that was lost.
         }
 
         Point(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
         CleanRows();
     }
 
-    /// <summary>The folder was empty, and there are other nodes.</summary>
+    /// <summary>Records that the folder was empty, in a cluster with other nodes.</summary>
     public void BeginNew() => Point(pointer => pointer with { Phase = RebuildPhase.New });
 
-    /// <summary>Removes rows that are not in use and not being received, except while damage is being mended.</summary>
+    /// <summary>Removes the row folders that are neither in use nor being received, except during a rebuild.</summary>
     public void CleanRows()
     {
         lock (_stillRead)
@@ -241,11 +251,11 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// Removes rows that were in use when nobody reads them any more, unless damage is being mended: then they stay for
-    /// <see cref="CleanRows"/>. What a crash leaves of them goes at the next start.
+    /// Removes former rows when their last reader is done. During a rebuild they stay for <see cref="CleanRows"/>.
+    /// After a crash, the next start removes them.
     /// </summary>
     /// <param name="folder">Where they are, as a full path; not <see cref="Current"/> any more.</param>
-    /// <param name="left">Completes when nobody reads them.</param>
+    /// <param name="left">Completes when the last reader is done.</param>
     /// <exception cref="DiskException">The disk failed.</exception>
     public async Task RemoveWhenLeftAsync(string folder, Task left)
     {
@@ -266,7 +276,9 @@ internal sealed class StoreFolders
         }
     }
 
-    /// <summary>Changes the pointer: two may do so at the same time, each its own part of it.</summary>
+    /// <summary>
+    /// Updates the pointer under a lock, because two callers may change different fields at the same time.
+    /// </summary>
     private void Point(Func<StorePointer, StorePointer> change)
     {
         lock (_pointing)
@@ -292,7 +304,10 @@ internal sealed class StoreFolders
         return prefix + number.ToString(CultureInfo.InvariantCulture);
     }
 
-    /// <summary>XxHash3 of the rest, length of the folder's name, the name, the manifest.</summary>
+    /// <summary>
+    /// Writes the file that describes the incoming snapshot: XxHash3 of the rest, length of the folder's name, the
+    /// name, the manifest.
+    /// </summary>
     private void WriteIncoming(string folder, SnapshotManifest manifest)
     {
         var encoded = manifest.Encode();
@@ -304,7 +319,9 @@ internal sealed class StoreFolders
         SmallFile.Replace(_disk, Path.Combine(_data, IncomingName), bytes);
     }
 
-    /// <summary>What can't be read is not gone on with: it is only a copy on its way.</summary>
+    /// <summary>
+    /// Reads the state of an interrupted transfer. If it is unreadable, the transfer simply starts again.
+    /// </summary>
     private IncomingSnapshot? ReadIncoming()
     {
         if (SmallFile.Read(_disk, Path.Combine(_data, IncomingName)) is not { Length: >= 9 } bytes
@@ -322,7 +339,7 @@ internal sealed class StoreFolders
         }
         catch (InvalidDataException)
         {
-            return null; // Begun under an earlier version.
+            return null; // An earlier version started the transfer.
         }
     }
 }

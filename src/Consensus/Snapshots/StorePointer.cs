@@ -15,15 +15,15 @@ internal enum RebuildPhase : byte
     /// <summary>Damage was found; its log is to be set aside.</summary>
     Clearing = 1,
 
-    /// <summary>It began anew, and has not caught up with the others yet.</summary>
+    /// <summary>It has discarded its data, and has not caught up with the others yet.</summary>
     CatchingUp = 2,
 
     /// <summary>Its rows turned out damaged while it ran, and it stopped: the next start begins to rebuild it.</summary>
     Noted = 3,
 
     /// <summary>
-    /// Its folder was empty, and it is one of several: new, or an old one that lost its disk, and all that it acknowledged with it.
-    /// Nobody can tell but the others, by what they have.
+    /// Its folder was empty, and there are other nodes. It is either new, or has lost its disk and all that it
+    /// acknowledged. Only the other nodes' data can show which.
     /// </summary>
     New = 4,
 
@@ -35,8 +35,8 @@ internal enum RebuildPhase : byte
 }
 
 /// <summary>
-/// The small file that says which folder holds the rows. It is replaced as a whole, so that a snapshot takes the rows'
-/// place at one moment.
+/// The small file that names the folder with the rows. It is replaced atomically, so that a snapshot replaces the rows
+/// in one step.
 /// </summary>
 /// <param name="Folder">The folder's name, in the data folder.</param>
 /// <param name="Index">The entry of the snapshot these rows began with: the log begins after it, or later. 0 for none.</param>
@@ -50,7 +50,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     private const int Version = 1;
     private const int MaximumReason = 1000;
 
-    /// <summary>Whether what the node had was damaged, and is not replaced yet.</summary>
+    /// <summary>Whether the node's data was damaged or lost, and is not replaced yet.</summary>
     public bool IsMending => Phase is not (RebuildPhase.None or RebuildPhase.New);
 
     /// <summary>Where the rows of a new node are.</summary>
@@ -59,8 +59,8 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     private static ReadOnlySpan<byte> Magic => "RAFTROWS"u8;
 
     /// <summary>
-    /// Whether a log was not begun anew behind the snapshot yet, since a crash came between: it ends before it, or has
-    /// another entry there.
+    /// Whether a crash prevented the log's reset after the snapshot: the log ends before the snapshot, or has another
+    /// entry at its index.
     /// </summary>
     public bool IsLogBehind(IRaftLog log) =>
         Index > 0 && (log.LastIndex < Index || (log.TermAt(Index) is { } other && other != Term));
@@ -76,8 +76,8 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
             : Decode(bytes) ?? throw new LogDamageException(path, 0, index: null, "it does not say which folder holds the rows");
     }
 
-    /// <summary>Takes the place of the pointer of a data folder, durably.</summary>
-    /// <exception cref="DiskException">The disk failed: the old one or this one counts.</exception>
+    /// <summary>Replaces the pointer of a data folder, durably.</summary>
+    /// <exception cref="DiskException">The disk failed. The file may have the old or the new pointer.</exception>
     public void Write(IDisk disk, string data) => SmallFile.Replace(disk, Path.Combine(data, FileName), Encode());
 
     private byte[] Encode()

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Consensus.Telemetry;
 
-/// <summary>How long something took lately: of the last thousand times the median, the 99th in a hundred, and the longest.</summary>
+/// <summary>Keeps the last 1,024 durations of an operation, for their median, 99th percentile and maximum.</summary>
 public sealed class LatencyWindow
 {
     private const int Kept = 1024;
@@ -9,7 +9,7 @@ public sealed class LatencyWindow
     private readonly long[] _ticks = new long[Kept];
     private long _count;
 
-    /// <summary>Notes one time.</summary>
+    /// <summary>Records one duration.</summary>
     public void Add(TimeSpan took)
     {
         lock (_gate)
@@ -18,7 +18,7 @@ public sealed class LatencyWindow
         }
     }
 
-    /// <summary>What the last times say; null when there were none.</summary>
+    /// <summary>The statistics of the recent durations; null when there are none.</summary>
     public Latency? Read()
     {
         long[] sorted;
@@ -41,9 +41,9 @@ public sealed class LatencyWindow
     private static TimeSpan At(long[] sorted, int percent) => TimeSpan.FromTicks(sorted[(sorted.Length - 1) * percent / 100]);
 }
 
-/// <summary>How long something took lately.</summary>
+/// <summary>Statistics of an operation's recent durations.</summary>
 /// <param name="Count">How often it was done, since the node's start.</param>
-/// <param name="Median">Half of the last times took no longer.</param>
-/// <param name="High">99 of 100 of the last times took no longer.</param>
-/// <param name="Longest">The longest of the last times.</param>
+/// <param name="Median">The median.</param>
+/// <param name="High">The 99th percentile.</param>
+/// <param name="Longest">The maximum.</param>
 public sealed record Latency(long Count, TimeSpan Median, TimeSpan High, TimeSpan Longest);

@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Http;
 namespace RaftCluster.Node.Consensus.Telemetry;
 
 /// <summary>
-/// The node's spans. While nobody listens, nothing is made: a step costs one look at the source. A step is told of only as
-/// part of something that is traced already, so that what a node does by itself begins no traces.
+/// Creates the node's tracing spans. Without a listener nothing is allocated, and a step costs one check. A step's span
+/// is created only inside an existing trace, so the node's background work starts no traces.
 /// </summary>
 internal static class NodeTrace
 {
@@ -14,18 +14,20 @@ internal static class NodeTrace
 
     private const string TraceParent = "traceparent";
 
-    /// <summary>A request's span until its verb and route are known.</summary>
+    /// <summary>The name of a request's span until its verb and route are known.</summary>
     private const string Request = "HTTP";
 
     private static readonly ActivitySource _source = new(SourceName);
 
-    /// <summary>Whether anybody listens.</summary>
+    /// <summary>Whether there is a listener.</summary>
     public static bool IsOn => _source.HasListeners();
 
-    /// <summary>Begins what a request has done here: a part of the trace that it names, or of one of its own. Who begins it stops it.</summary>
+    /// <summary>
+    /// Starts a request's span, in the trace that its headers name or in a new one. The caller stops it.
+    /// </summary>
     /// <param name="headers">The request's headers.</param>
     /// <param name="isLogged">Whether a log is kept, whose lines name the trace.</param>
-    /// <returns>Null when it names none, and nobody would get to see one.</returns>
+    /// <returns>Null when the request names no trace, and there is neither a listener nor a log.</returns>
     public static Activity? BeginRequest(IHeaderDictionary headers, bool isLogged)
     {
         var (parent, state) = (headers.TraceParent, headers.TraceState);
@@ -43,7 +45,7 @@ internal static class NodeTrace
 
         if (span is null)
         {
-            // Nobody is told of it; the log, refusals and other nodes name it all the same.
+            // This span is not exported, but the log, rejections and other nodes still use its trace id.
             span = new Activity(Request) { IsAllDataRequested = false };
             if (parent.Count == 1)
             {
@@ -54,15 +56,15 @@ internal static class NodeTrace
         return span.Start();
     }
 
-    /// <summary>Begins a step of what is under way; null when nobody listens or nothing is.</summary>
+    /// <summary>Starts a child of the current span; null without a listener or a current span.</summary>
     /// <param name="name">One of <see cref="Spans"/>.</param>
-    /// <param name="kind">Whether it asks somebody else.</param>
+    /// <param name="kind">Whether the step calls another process.</param>
     public static Activity? Begin(string name, ActivityKind kind = ActivityKind.Internal) =>
         _source.HasListeners() && Activity.Current is not null ? _source.StartActivity(name, kind) : null;
 
-    /// <summary>Tells of a step that is over.</summary>
+    /// <summary>Records the span of a step that has already finished.</summary>
     /// <param name="name">One of <see cref="Spans"/>.</param>
-    /// <param name="parent">What it was a step of.</param>
+    /// <param name="parent">The parent span.</param>
     /// <param name="begun">When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.</param>
     /// <param name="ended">When it ended, likewise.</param>
     /// <param name="time">The clock.</param>
@@ -75,8 +77,8 @@ internal static class NodeTrace
     }
 
     /// <summary>
-    /// Has a request to another node belong to the same trace: below the step that sends it or, when this node tells nobody of
-    /// its steps, as if this node were not in between.
+    /// Adds the trace context to a request to another node. Its parent is the current span or, when this node exports
+    /// no spans, the parent of the received request.
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="received">The headers of the request that it is sent for; null for none.</param>
@@ -99,6 +101,6 @@ internal static class NodeTrace
             static (carrier, name, value) => _ = ((HttpRequestMessage)carrier!).Headers.TryAddWithoutValidation(name, value));
     }
 
-    /// <summary>The trace that the code which asks works for; null for none, or one that has its answer already.</summary>
+    /// <summary>The caller's current span; null if there is none, or its request has already ended.</summary>
     public static Activity? Current => Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C } current ? current : null;
 }

@@ -6,23 +6,26 @@ namespace RaftCluster.Node.Consensus.Telemetry;
 /// </summary>
 internal static class Spans
 {
-    /// <summary>On a node that does not lead: a request is sent to the leader, up to its answer.</summary>
+    /// <summary>On a node that does not lead: a request is sent to the leader, up to its response.</summary>
     public const string Forward = "raftcluster.forward";
 
-    /// <summary>On the leader: a transaction waits for its place in an entry, is replicated and applied.</summary>
+    /// <summary>On the leader: a transaction waits to be put in an entry, and is replicated and applied.</summary>
     public const string Propose = "raftcluster.propose";
 
-    /// <summary>Below <see cref="Propose"/>: from the entry's making up to the moment when it is taken to be applied.</summary>
+    /// <summary>Below <see cref="Propose"/>: from the entry's creation until it starts to be applied.</summary>
     public const string Commit = "raftcluster.commit";
 
     /// <summary>Below <see cref="Propose"/>: the entry is applied to the rows.</summary>
     public const string Apply = "raftcluster.apply";
 
-    /// <summary>A read waits until this copy is fresh enough.</summary>
+    /// <summary>A read waits until this replica is fresh enough.</summary>
     public const string ReadGate = "raftcluster.read.gate";
 }
 
-/// <summary>Every attribute of the spans: OpenTelemetry's names where it has one, and else such as begin with <c>raftcluster.</c>.</summary>
+/// <summary>
+/// Every attribute of the spans. They have OpenTelemetry's names where one exists, and otherwise start with
+/// <c>raftcluster.</c>.
+/// </summary>
 internal static class SpanAttributes
 {
     public const string ClientAddress = "client.address";
@@ -50,31 +53,31 @@ internal static class SpanAttributes
     /// <summary>A write's durability, as the request header <c>Raft-Durability</c> has it.</summary>
     public const string WriteDurability = "raftcluster.durability";
 
-    /// <summary>The node that sent the request on.</summary>
+    /// <summary>The node that forwarded the request.</summary>
     public const string ForwardedBy = "raftcluster.forwarded_by";
 
     /// <summary>The entry's index in the log.</summary>
     public const string Index = "raftcluster.log.index";
 
-    /// <summary>The node that the request is sent on to.</summary>
+    /// <summary>The node to which the request is forwarded.</summary>
     public const string Leader = "raftcluster.leader";
 
     /// <summary>The node whose span it is.</summary>
     public const string Node = "raftcluster.node";
 
-    /// <summary>Of a refused request: what became of the change, as the problem says it.</summary>
+    /// <summary>For a rejected request: the outcome of the change, as the problem states it.</summary>
     public const string Outcome = "raftcluster.outcome";
 
-    /// <summary>Of a refused request: the problem's code.</summary>
+    /// <summary>Of a rejected request: the problem's code.</summary>
     public const string Problem = "raftcluster.problem";
 
-    /// <summary>Whether the answer is that of an earlier request with the same idempotency key.</summary>
+    /// <summary>Whether the response is that of an earlier request with the same idempotency key.</summary>
     public const string Replayed = "raftcluster.replayed";
 
     /// <summary>How a step ended, in a word.</summary>
     public const string Result = "raftcluster.result";
 
-    /// <summary>The revision that the answer stands for.</summary>
+    /// <summary>The revision that the response represents.</summary>
     public const string Revision = "raftcluster.revision";
 
     /// <summary>The entry's term.</summary>

@@ -3,14 +3,19 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>Asks the other nodes for their clocks before this one is among them: each says it when it is greeted.</summary>
+/// <summary>
+/// Samples the other nodes' clocks before this node takes part in the cluster. Each node sends its time in the
+/// connection handshake.
+/// </summary>
 internal static class ClockSurvey
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
-    /// <summary>Whether this machine's clock and the other nodes' agree, as a majority of all members.</summary>
-    /// <param name="options">What agreement needs to know.</param>
-    /// <param name="configuration">The members, and the index of the entry that says so.</param>
+    /// <summary>
+    /// Whether the nodes whose clocks agree with this machine's are, with it, a majority of all members.
+    /// </summary>
+    /// <param name="options">The settings.</param>
+    /// <param name="configuration">The members, and the index of their configuration entry.</param>
     /// <param name="time">This machine's clock.</param>
     /// <param name="token">Ends it.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>

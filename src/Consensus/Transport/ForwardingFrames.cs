@@ -6,13 +6,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// The frames by which a follower has the leader propose; docs/internals/formats/peer.md lists their bodies.
+/// Encodes and decodes the frames with which a follower forwards proposals to the leader.
+/// docs/internals/formats/peer.md lists their bodies.
 /// </summary>
 internal static class ForwardingFrames
 {
     private const int BatchHeadLength = 8 + 4;
 
-    /// <summary>Beyond this length, a reply takes only answers of up to <see cref="ShortAnswer"/> bytes.</summary>
+    /// <summary>Beyond this length, a reply accepts only results of up to <see cref="ShortAnswer"/> bytes.</summary>
     private const int MostForLongAnswers = Frame.MaximumLength / 4 * 3;
     private const int ShortAnswer = 512;
 
@@ -67,13 +68,13 @@ internal static class ForwardingFrames
     }
 
     /// <summary>Reads batches; their transactions are slices of <paramref name="body"/>, which they keep alive.</summary>
-    /// <exception cref="InvalidDataException">They were changed on their way, or are none.</exception>
+    /// <exception cref="InvalidDataException">The frame was corrupted in transit, or is invalid.</exception>
     public static ProposalBatch[] ReadPropose(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
         if (reader.UInt64() != XxHash3.HashToUInt64(body.Span[8..]))
         {
-            // Each node would apply it, and each would stop over it.
+            // Every node would apply a corrupt transaction, and every node would stop because of it.
             throw new InvalidDataException("proposals were changed on their way");
         }
 
@@ -95,8 +96,8 @@ internal static class ForwardingFrames
         return batches;
     }
 
-    /// <summary>The frame that answers some batches.</summary>
-    /// <param name="answers">For each batch what became of its transactions; null when it was not taken.</param>
+    /// <summary>Builds the reply frame for some batches.</summary>
+    /// <param name="answers">For each batch, the outcomes of its transactions; null when it was not accepted.</param>
     public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> answers)
     {
         using var frame = new MemoryStream(256);
@@ -123,7 +124,7 @@ internal static class ForwardingFrames
         return whole;
     }
 
-    /// <summary>Reads the answers to <paramref name="batches"/>.</summary>
+    /// <summary>Reads the responses to <paramref name="batches"/>.</summary>
     public static Proposal[]?[] ReadProposeReply(ReadOnlyMemory<byte> body, IReadOnlyList<ProposalBatch> batches)
     {
         var reader = new FrameReader(body.Span);

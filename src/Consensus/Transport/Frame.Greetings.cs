@@ -8,15 +8,15 @@ internal static partial class Frame
 {
     private const uint Magic = 0x31504352; // "RCP1"
 
-    /// <summary>Who calls, and whom it means.</summary>
+    /// <summary>The first frame of a connection: who calls, and which node it wants to reach.</summary>
     /// <param name="Protocols">The protocols that the caller speaks.</param>
     /// <param name="ClusterId">The caller's cluster.</param>
     /// <param name="Channel">What the connection is for.</param>
     /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
     /// <param name="From">The caller's id.</param>
-    /// <param name="To">The id of the node it means to reach.</param>
+    /// <param name="To">The id of the node that it wants to reach.</param>
     /// <param name="Configuration">The index of the newest configuration that the caller knows.</param>
-    /// <param name="StateVersion">The newest entries that the caller can apply.</param>
+    /// <param name="StateVersion">The newest entry format that the caller can apply.</param>
     /// <param name="Lineage">What the caller knows of its history.</param>
     /// <param name="Testimony">What the caller knows of the other node's log.</param>
     public readonly record struct HelloBody(
@@ -31,12 +31,12 @@ internal static partial class Frame
         Lineage Lineage = default,
         Testimony Testimony = default);
 
-    /// <summary>What the answering node says of itself.</summary>
+    /// <summary>The called node's response to a hello.</summary>
     /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
     /// <param name="Protocol">The protocol of this connection.</param>
-    /// <param name="StateVersion">The newest entries that it can apply.</param>
+    /// <param name="StateVersion">The newest entry format that it can apply.</param>
     /// <param name="Lineage">What it knows of its history.</param>
-    /// <param name="Time">The time that counts there, if two wall clocks have agreed with it; else 0.</param>
+    /// <param name="Time">Its cluster time, if two wall clocks have agreed with it; otherwise 0.</param>
     /// <param name="Testimony">What it knows of the caller's log.</param>
     public readonly record struct WelcomeBody(
         long Clock, ushort Protocol, int StateVersion, Lineage Lineage = default, long Time = 0,
@@ -92,7 +92,7 @@ internal static partial class Frame
             Configuration: 0,
             StateVersion: 0);
 
-        // An older protocol's hello ends about here, and is refused by its number.
+        // An older protocol's hello ends about here. The caller rejects it by its protocol number.
         if (highest < FirstWithRange)
         {
             return hello;
@@ -127,11 +127,11 @@ internal static partial class Frame
         return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, Testimony = testimony };
     }
 
-    /// <summary>Protocol 7 and those before state none.</summary>
+    /// <summary>Reads the lineage. Protocols up to 7 send none.</summary>
     private static Lineage ReadLineage(ref FrameReader reader) =>
         reader.Remaining >= 24 ? new Lineage(reader.Int64(), reader.Int64(), reader.Int64()) : default;
 
-    /// <summary>What 0.4.0 has added behind both frames. Older nodes skip it.</summary>
+    /// <summary>The fields that version 0.4.0 appends to both frames. Older nodes skip them.</summary>
     private static long[] TrailerOf(Lineage lineage, Testimony testimony) =>
         lineage.HistoryId == 0 && testimony == default ? [] :
         [

@@ -32,25 +32,29 @@ internal enum FrameKind : byte
 }
 
 /// <summary>
-/// The frames between nodes, all numbers little-endian: <c>length:u32 (of what follows), kind:u8, body</c>. A
-/// connection carries one kind of request, each answered before the next; docs/internals/formats/peer.md lists the
-/// bodies.
+/// Encodes and decodes the frames between nodes: <c>length:u32 (of what follows), kind:u8, body</c>, with all numbers
+/// little-endian. A connection carries one kind of request, and each gets its response before the next is sent.
+/// docs/internals/formats/peer.md lists the bodies.
 /// </summary>
 internal static partial class Frame
 {
-    /// <summary>Since this one a hello says which protocols its sender speaks. What a newer hello adds comes behind, and is passed over.</summary>
+    /// <summary>
+    /// The first protocol whose hello states a range of protocols. Fields that a newer hello appends are skipped.
+    /// </summary>
     private const ushort FirstWithRange = 4;
 
-    /// <summary>Since this one a leader takes proposals from followers.</summary>
+    /// <summary>The first protocol in which a leader accepts proposals from followers.</summary>
     public const ushort FirstWithProposals = 5;
 
-    /// <summary>Who speaks this one can read a configuration whose members are known by names.</summary>
+    /// <summary>The first protocol whose nodes can read a configuration with DNS names.</summary>
     public const ushort FirstWithNames = 6;
 
-    /// <summary>Since this one a leader heeds how far a follower has recovered from a lost disk.</summary>
+    /// <summary>
+    /// The first protocol in which a leader respects a follower's stage of recovery from a lost disk.
+    /// </summary>
     public const ushort FirstWithRecovery = 8;
 
-    /// <summary>The longest frame accepted; longer ones are refused before any memory is taken.</summary>
+    /// <summary>The maximum length of a frame. A longer one is rejected before any memory is allocated.</summary>
     public const int MaximumLength = 32 << 20;
 
     /// <summary>The length of a frame's head.</summary>
@@ -62,9 +66,9 @@ internal static partial class Frame
     private const int ChunkHeadLength = 8 + 8 + 16 + 8 + 8;
     private const int AppendHeadLength = (6 * 8) + 16;
 
-    /// <summary>The caller is a member no more.</summary>
+    /// <summary>Builds the frame that tells the caller that it was removed from the cluster.</summary>
     /// <param name="index">The index of the committed configuration that says so.</param>
-    /// <param name="message">The same for people.</param>
+    /// <param name="message">The message for operators.</param>
     public static byte[] Removed(long index, string message)
     {
         var text = Encoding.UTF8.GetBytes(message);
@@ -118,7 +122,10 @@ internal static partial class Frame
         });
     }
 
-    /// <summary>Reads one; older nodes of this protocol end it before the room on their disk, or before their clock, and read no further.</summary>
+    /// <summary>
+    /// Reads an append reply. Older nodes of this protocol end it before the free disk space, or before the clock, and
+    /// ignore later fields.
+    /// </summary>
     public static AppendReply ReadAppendReply(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
@@ -203,7 +210,7 @@ internal static partial class Frame
         return (new AppendRequest(term, previousIndex, previousTerm, committed, state, entries), entries);
     }
 
-    /// <summary>A snapshot is about to come: the sender's term, then the manifest.</summary>
+    /// <summary>Builds the frame that starts a snapshot: the sender's term, then the manifest.</summary>
     public static byte[] SnapshotBegin(long term, ReadOnlySpan<byte> manifest)
     {
         var frame = Head(FrameKind.SnapshotBegin, 8 + manifest.Length, out var body);
@@ -212,9 +219,9 @@ internal static partial class Frame
         return frame;
     }
 
-    /// <summary>Makes room for a chunk's frame.</summary>
+    /// <summary>Allocates a chunk's frame.</summary>
     /// <param name="length">How many bytes of the file it is to carry.</param>
-    /// <param name="bytes">Where they go, before <see cref="SealChunk"/>.</param>
+    /// <param name="bytes">The part of the frame that the caller fills before it calls <see cref="SealChunk"/>.</param>
     public static byte[] ChunkFor(int length, out Span<byte> bytes)
     {
         var frame = Head(FrameKind.SnapshotChunk, ChunkHeadLength + length, out var body);

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>Reads a frame's body, and refuses to read past its end.</summary>
+/// <summary>Reads the fields of a frame's body, and throws instead of reading past its end.</summary>
 internal ref struct FrameReader(ReadOnlySpan<byte> body)
 {
     private readonly ReadOnlySpan<byte> _body = body;
@@ -34,8 +34,8 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
         return length >= 0 && length <= Remaining ? length : throw Short();
     }
 
-    /// <summary>How many things follow, checked against what is there.</summary>
-    /// <param name="least">The fewest bytes that each of them takes.</param>
+    /// <summary>Reads a count of items, and checks that so many can fit into the rest.</summary>
+    /// <param name="least">The minimum size of an item, in bytes.</param>
     public int Count(int least)
     {
         var count = BinaryPrimitives.ReadInt32LittleEndian(Take(4));

@@ -1,10 +1,12 @@
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>The words of a refused hello that both ends of a connection know.</summary>
+/// <summary>The text of a rejected hello that both ends of a connection recognize.</summary>
 internal static class HelloRefusal
 {
     public const string NotNow = "is starting or stopping";
 
-    /// <summary>Whether a refusal is of a node that answers soon, or is on its way out: nothing for people to look into.</summary>
+    /// <summary>
+    /// Whether a rejection only says that the node is starting or stopping, which is not worth a warning.
+    /// </summary>
     public static bool IsPassing(string refusal) => refusal.EndsWith(NotNow, StringComparison.Ordinal);
 }

@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>A feature of a connection that is told when it turned out to be another member's.</summary>
+/// <summary>A connection feature that is notified when the connection proves to be another member's.</summary>
 internal interface IPeerAdmission
 {
-    /// <summary>It is.</summary>
+    /// <summary>Marks the connection as a member's.</summary>
     void Admit();
 }

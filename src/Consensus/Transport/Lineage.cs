@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// Tells apart two histories that have one cluster id, as when a majority began anew with empty folders. Both times are
-/// those of committed entries, which never run backwards within one history.
+/// Distinguishes two histories with the same cluster id, as when a majority restarted with empty folders. Nodes
+/// exchange it in the handshake. Both times are those of committed entries, which never run backwards within one
+/// history.
 /// </summary>
 /// <param name="Began">The time of the history's first write; 0 if the node does not know it.</param>
 /// <param name="Reached">The time of the last write that the node knows to be committed; 0 for none.</param>

@@ -2,10 +2,12 @@ using System.Collections.Concurrent;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>Compares this machine's wall clock with the other nodes', again and again, and says when one of them is far off.</summary>
-/// <param name="clock">The time that counts, which hears what the others' clocks say.</param>
-/// <param name="limit">How far they may be apart.</param>
-/// <param name="logger">Where it says so.</param>
+/// <summary>
+/// Compares this machine's wall clock with the times in other nodes' responses, and logs when a clock is too far off.
+/// </summary>
+/// <param name="clock">The cluster clock, which receives the samples.</param>
+/// <param name="limit">The maximum skew.</param>
+/// <param name="logger">Receives the warnings.</param>
 internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILogger logger)
 {
     private readonly ConcurrentDictionary<string, bool> _far = new(StringComparer.Ordinal);
@@ -14,17 +16,19 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <summary>This machine's wall clock, in milliseconds since 1970.</summary>
     public long Now => clock.Wall.ToUnixTimeMilliseconds();
 
-    /// <summary>The time that counts, in milliseconds since 1970; 0 until two wall clocks agreed with it.</summary>
+    /// <summary>Cluster time, in milliseconds since 1970; 0 until two wall clocks have agreed with it.</summary>
     public long Confirmed => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
 
-    /// <summary>The time stamp to be given with what another node says then.</summary>
+    /// <summary>The current timestamp. Read it before a request, and pass it to <see cref="Observe"/>.</summary>
     public long Asked => clock.GetTimestamp();
 
-    /// <summary>Takes note of another node's clock.</summary>
+    /// <summary>Records a sample of another node's clock.</summary>
     /// <param name="peer">Its id.</param>
-    /// <param name="said">Its clock, in milliseconds since 1970, some time between the question and its answer; 0 when it did not say.</param>
-    /// <param name="askedAt"><see cref="Asked"/> at the question.</param>
-    /// <param name="confirmed">Its <see cref="Confirmed"/>; 0 when it did not say.</param>
+    /// <param name="said">
+    /// Its clock, in milliseconds since 1970, at some moment between the request and the response; 0 if it sent none.
+    /// </param>
+    /// <param name="askedAt"><see cref="Asked"/> when the request was sent.</param>
+    /// <param name="confirmed">Its <see cref="Confirmed"/>; 0 if it sent none.</param>
     public void Observe(string peer, long said, long askedAt, long confirmed = 0)
     {
         if (TimeOf(said) is not { } wall)

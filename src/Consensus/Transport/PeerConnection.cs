@@ -7,17 +7,17 @@ using RaftCluster.Node.Consensus.Telemetry;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// The calling end of one channel to one node: connects when needed, sends a request, awaits its answer. Whatever goes
-/// wrong closes the connection, so that a late answer is never taken for another request's. An attempt to connect has
-/// its own time limit, and outlives the request that began it: among far or busy nodes it takes longer than a request
-/// may.
+/// The client side of one channel to one node: it connects when needed, sends a request, and awaits the response. Any
+/// failure closes the connection, so that a late response is never mistaken for another request's. A connection attempt
+/// has its own timeout and outlives the request that started it, because between distant or busy nodes it takes longer
+/// than a request may.
 /// </summary>
 /// <param name="to">The other node.</param>
 /// <param name="host">Where it is.</param>
 /// <param name="channel">What the connection is for.</param>
 /// <param name="identity">Who this node is.</param>
-/// <param name="clocks">Told the other node's clock.</param>
-/// <param name="welcomed">Told what the other node says of itself, at each new connection.</param>
+/// <param name="clocks">Receives samples of the other node's clock.</param>
+/// <param name="welcomed">Called with the other node's welcome, for each new connection.</param>
 /// <param name="protection">What protects the connection; null for clear text.</param>
 /// <param name="rest">How long to wait after a failed attempt to connect before the next one.</param>
 /// <param name="stepLimit">How long each round trip of an attempt to connect may take.</param>
@@ -34,7 +34,9 @@ internal sealed partial class PeerConnection(
     TimeSpan stepLimit,
     ILogger logger) : IDisposable
 {
-    /// <summary>A handshake computes, and so takes seconds on a machine whose processors are overloaded.</summary>
+    /// <summary>
+    /// The timeout for securing a connection. That needs CPU time, and so takes seconds on an overloaded machine.
+    /// </summary>
     private static readonly TimeSpan _handshakeLimit = TimeSpan.FromSeconds(10);
 
     private readonly SemaphoreSlim _turn = new(1, 1);
@@ -46,13 +48,13 @@ internal sealed partial class PeerConnection(
     private long _failedAt;
     private string? _lastRefusal;
 
-    /// <summary>Sends a frame and awaits the answer.</summary>
+    /// <summary>Sends a frame and awaits the response.</summary>
     /// <param name="frame">The whole frame.</param>
-    /// <param name="expected">The kind of the answer.</param>
-    /// <param name="read">Reads the answer's body.</param>
+    /// <param name="expected">The kind of the response.</param>
+    /// <param name="read">Reads the response's body.</param>
     /// <param name="limit">The time limit: of the channel's requests, or the caller's own.</param>
     /// <param name="token">Cancels the call.</param>
-    /// <exception cref="PeerUnavailableException">No answer.</exception>
+    /// <exception cref="PeerUnavailableException">No response.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<TReply> AskAsync<TReply>(
         ReadOnlyMemory<byte> frame, FrameKind expected, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token)
@@ -66,7 +68,7 @@ internal sealed partial class PeerConnection(
             try
             {
                 CloseIfOver();
-                // Whoever closes the link takes it away from the field, and ends what is under way on it.
+                // Closing the link clears the field, and aborts any request on the socket.
                 PeerSocket? socket;
                 while ((socket = Volatile.Read(ref _socket)) is null)
                 {
@@ -113,7 +115,9 @@ internal sealed partial class PeerConnection(
         }
     }
 
-    /// <summary>Connects when there is no connection; while it is in use there is one, or somebody is at it.</summary>
+    /// <summary>
+    /// Connects if there is no connection. A channel that is in use is already connected or connecting.
+    /// </summary>
     /// <returns>Whether the other node may be there.</returns>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<bool> PrepareAsync(CancellationToken token)
@@ -150,14 +154,14 @@ internal sealed partial class PeerConnection(
         return new PeerUnavailableException($"{to.Id} at {to.Peer} did not respond: {reason}", lost);
     }
 
-    /// <summary>The attempt to connect that is under way, or a new one if there is no connection.</summary>
+    /// <summary>The running connection attempt, or a new one if there is no connection.</summary>
     private Task Connect()
     {
         lock (_connecting)
         {
             if (_attempt.IsCompleted)
             {
-                _ = _attempt.Exception; // Nobody may have waited for its end.
+                _ = _attempt.Exception; // Observe the exception: the attempt may have had no waiter.
                 _attempt = Volatile.Read(ref _socket) is null ? ConnectAfterRestAsync() : Task.CompletedTask;
             }
 
@@ -166,8 +170,9 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>
-    /// A node that is down refuses at once, and a busy leader asks it thousands of times a second: each failure costs more
-    /// than an entry does. So the channel rests between two attempts, which the library takes for a slow member.
+    /// Connects, with a pause after a failed attempt. A node that is down refuses at once, a busy leader calls it
+    /// thousands of times a second, and each failure costs more than an entry does. To the library, the pause looks
+    /// like a slow member.
     /// </summary>
     private async Task ConnectAfterRestAsync()
     {
@@ -202,7 +207,7 @@ internal sealed partial class PeerConnection(
         PeerSocket? connecting = null;
         try
         {
-            // A short limit here: the system repeats a lost first packet only after ever longer pauses.
+            // Use a short timeout, because the system retransmits a lost first packet only after growing pauses.
             expiry.CancelAfter(stepLimit);
             connecting = await PeerSocket.ConnectAsync(host, token).ConfigureAwait(false);
             expiry.CancelAfter(stepLimit * 2);
@@ -264,7 +269,7 @@ internal sealed partial class PeerConnection(
 
     private async ValueTask<(FrameKind Kind, ReadOnlyMemory<byte> Body)> ReceiveAsync(PeerSocket from, CancellationToken token)
     {
-        // Answers are small: one read usually brings the whole of it.
+        // Responses are small, so one read usually gets all of it.
         var have = 0;
         while (have < Frame.HeadLength)
         {
@@ -300,14 +305,15 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>
-    /// Nothing comes unasked, so what can be read is the other end's goodbye: it was restarted since the last request, which
-    /// for votes may be long ago. Asking on it would cost an election.
+    /// Closes a connection that the other end has closed. It never sends unrequested data, so a readable socket means
+    /// that it has restarted since the last request, which for votes may be long ago. Using that socket would cost an
+    /// election.
     /// </summary>
     private void CloseIfOver()
     {
         try
         {
-            // This node's first write may have come since the hello. The next hello states it, and is refused.
+            // This node's first write may have come since the hello. The next hello states it, and is rejected.
             if (_socket is { } socket && (socket.IsOver || socket.Lineage.Contradicts(identity.Lineage())))
             {
                 Close();
@@ -320,8 +326,9 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>
-    /// Only leaders use these channels. One that lacks a committed write is deposed, or leads another history. Indexes
-    /// and terms repeat in that one, so the other node could not see it in the entries.
+    /// Keeps a leader from sending entries or snapshots to a node whose committed writes it lacks. Such a leader is
+    /// deposed, or leads another history. Indexes and terms repeat across histories, so the other node could not detect
+    /// that from the entries.
     /// </summary>
     private void RefuseToOverwrite(Lineage other)
     {

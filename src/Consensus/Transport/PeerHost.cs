@@ -4,18 +4,21 @@ using System.Net.Sockets;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// Connects to where another node is now. A name is looked up again for a new connection, since it may lead elsewhere by then; when that
-/// fails or takes long, it is taken to lead where it led last: nodes that know each other need no name server.
+/// Opens sockets to another node's current address. A DNS name is resolved again for each new connection, because it
+/// may have changed. If the lookup fails or is slow, the last result is used, so nodes that know each other need no
+/// name server.
 /// </summary>
 /// <param name="address">The node's address.</param>
 /// <param name="resolve">Finds the addresses of a name.</param>
 /// <param name="time">The clock.</param>
 internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[]>> resolve, TimeProvider time)
 {
-    /// <summary>One answer does for so long: a node that is down is tried ten times a second, on each of its channels.</summary>
+    /// <summary>
+    /// How long a lookup's result is cached. A node that is down is tried ten times a second, on each of its channels.
+    /// </summary>
     internal static readonly TimeSpan Fresh = TimeSpan.FromSeconds(1);
 
-    /// <summary>So long an answer is waited for when there is an older one.</summary>
+    /// <summary>How long to wait for a lookup when there is an older result.</summary>
     internal static readonly TimeSpan TimeLimit = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _asking = new();
@@ -28,12 +31,18 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     private volatile EndPoint? _reachedHere;
 
     /// <summary>
-    /// Where the node may be as well, as this one was told at its start: when all nodes have moved at once, the members' addresses lead nowhere.
+    /// An alternative address of the node, given at startup. When all nodes have moved at once, the configured
+    /// addresses no longer work.
     /// </summary>
     public PeerHost? Elsewhere { private get; init; }
 
-    /// <summary>The node answered. If it did so where the members know it, it is looked for nowhere else from then on.</summary>
-    /// <param name="at">The other end of that connection. Channels connect side by side, so the order of attempts does not tell it.</param>
+    /// <summary>
+    /// Records a successful handshake. After one at the configured address, the alternative is never tried again.
+    /// </summary>
+    /// <param name="at">
+    /// The remote end of that connection. Channels connect in parallel, so the order of attempts does not show which
+    /// address worked.
+    /// </param>
     public void Found(EndPoint at)
     {
         var isHere = at.Equals(_reachedHere);
@@ -41,12 +50,17 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         _isFound |= isHere;
     }
 
-    /// <summary>Nobody, or somebody else, answered: the next attempt begins at the other address.</summary>
+    /// <summary>
+    /// Records that no node, or the wrong one, responded. The next attempt starts with the other address.
+    /// </summary>
     public void Missed() => _isElsewhere = Elsewhere is not null && !_isFound && !_isElsewhere;
 
     /// <summary>Connects.</summary>
-    /// <param name="token">Ends the attempt; the next one begins with another address then.</param>
-    /// <exception cref="SocketException">Nobody listens there, or can't be reached; that it refuses says every address.</exception>
+    /// <param name="token">Cancels the attempt. The next one then starts with another address.</param>
+    /// <exception cref="SocketException">
+    /// No process listens there, or the host is unreachable. The error is "connection refused" only if every address
+    /// refused.
+    /// </exception>
     public async ValueTask<Socket> ConnectAsync(CancellationToken token)
     {
         if (Elsewhere is not { } other || _isFound)
@@ -66,7 +80,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
     }
 
-    /// <summary>Connects, to one address after the other where a name has several.</summary>
+    /// <summary>Connects to this address, trying each IP address of a DNS name in turn.</summary>
     private async ValueTask<Socket> ConnectHereAsync(CancellationToken token)
     {
         var addresses = address.Ip is { } ip ? [ip] : await FindAsync(token).ConfigureAwait(false);
@@ -133,7 +147,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     {
         try
         {
-            // The system's call may take its thread for seconds.
+            // The system call may block its thread for seconds.
             var found = await Task.Run(() => resolve(address.Host)).ConfigureAwait(false);
             if (found.Length == 0)
             {
@@ -149,6 +163,6 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
     }
 
-    /// <summary>What came of looking a name up: addresses, or why there are none.</summary>
+    /// <summary>The result of a DNS lookup: addresses, or the error.</summary>
     private readonly record struct Answer(IPAddress[]? Addresses, SocketException? Fault);
 }

@@ -2,10 +2,10 @@ using System.Buffers;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>A way to one other node: a connection for each channel.</summary>
+/// <summary>The link to one other node, with a connection for each channel.</summary>
 internal sealed class PeerLink : IPeerLink
 {
-    /// <summary>Connecting gets this time at least, however short the election timeout is.</summary>
+    /// <summary>The minimum timeout for connecting, however short the election timeout is.</summary>
     private static readonly TimeSpan _shortestConnect = TimeSpan.FromSeconds(1);
 
     private static readonly PeerChannel[] _copyChannels = [PeerChannel.CopyWrites, PeerChannel.CopyReads, PeerChannel.CopyComparisons];
@@ -74,7 +74,7 @@ internal sealed class PeerLink : IPeerLink
 
     public async ValueTask PrepareAsync(CancellationToken token)
     {
-        // One after the other, the most urgent first: many handshakes at once would all be slow.
+        // Connect one after the other, the most urgent first, because many handshakes at once would all be slow.
         PeerConnection[] connections = [_votes, _entries, _questions, _orders, _proposals];
         foreach (var connection in connections)
         {
@@ -117,7 +117,7 @@ internal sealed class PeerLink : IPeerLink
                 frame.AsMemory(0, length),
                 FrameKind.ProposeReply,
                 reply => ForwardingFrames.ReadProposeReply(reply, batches),
-                // The leader gives up first, and says what became of it.
+                // The leader times out first, and reports the outcome.
                 batches.Max(batch => batch.Wait) + _limit,
                 token).ConfigureAwait(false);
         }

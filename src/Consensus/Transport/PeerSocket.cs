@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>A connection to another node: a socket, or what protects it.</summary>
+/// <summary>A connection to another node: a socket, optionally wrapped in a secure stream.</summary>
 internal sealed class PeerSocket : IDisposable
 {
     private readonly Socket _socket;
@@ -14,7 +14,10 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>What the other node said of its history.</summary>
     public Lineage Lineage { get; set; }
 
-    /// <summary>Whether the other end said goodbye: nothing comes unasked.</summary>
+    /// <summary>
+    /// Whether the other end has closed the connection. It never sends unrequested data, so a readable socket means
+    /// that.
+    /// </summary>
     public bool IsOver => _socket.Poll(0, SelectMode.SelectRead);
 
     /// <summary>The address of the other end.</summary>
@@ -23,12 +26,12 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>Connects.</summary>
     /// <param name="host">Where the other node is.</param>
     /// <param name="token">Ends the attempt.</param>
-    /// <exception cref="SocketException">Nobody listens there, or can't be reached.</exception>
+    /// <exception cref="SocketException">No process listens there, or the host is unreachable.</exception>
     public static async ValueTask<PeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
         new(await host.ConnectAsync(token).ConfigureAwait(false));
 
     /// <summary>Protects all that follows.</summary>
-    /// <exception cref="IOException">Somebody else than that node listens there.</exception>
+    /// <exception cref="IOException">The other end is not that node.</exception>
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
         _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token).ConfigureAwait(false);
 
@@ -43,7 +46,7 @@ internal sealed class PeerSocket : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        // The socket first: a goodbye that waits for room in it would hold up whoever gives the connection up.
+        // Close the socket first. Otherwise a closing message that waits for buffer space would block the caller.
         _socket.Dispose();
         _protected?.Dispose();
     }

@@ -10,7 +10,12 @@ internal readonly record struct LogMark(long Term, long Index)
     public LogMark Join(LogMark other) => new(Math.Max(Term, other.Term), Math.Max(Index, other.Index));
 }
 
-/// <summary>What a node tells another one on each new connection, so that one can notice an old copy of its folder.</summary>
+/// <summary>
+/// What a node tells another one on each new connection, so that the receiver can detect that its folder was rolled
+/// back to an old copy.
+/// </summary>
 /// <param name="Committed">An entry that is committed.</param>
-/// <param name="Seen">The latest term in which the other node was, and the last committed index that it had.</param>
+/// <param name="Seen">
+/// The latest term in which the sender saw the receiver, and the last committed index that the receiver had.
+/// </param>
 internal readonly record struct Testimony(LogMark Committed, LogMark Seen);

@@ -4,14 +4,16 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Consensus.Voting;
 
 /// <summary>
-/// Decides when a node stands for election, and what it answers a candidate. The library keeps the term and the vote.
-/// The caller brings the time, counted from the node's start, and a view of the node, and carries the steps out. So a
-/// seed can replay any election. One thread at a time may call it.
+/// Decides when a node stands for election, and how it responds to a candidate. When the leader is silent or gone, the
+/// voters try in a fixed order, one slot of time apart. A node first wins a pre-vote, which gives it the clearance to
+/// raise its term, and then collects votes. The Raft library stores the term and the vote.
+/// <para> The rules have no clock, tasks or sockets. The caller passes the time since the node's start and a view of
+/// the node, and carries out the returned steps, so a seed can replay any election. Not thread-safe. </para>
 /// </summary>
 /// <param name="self">The node's name.</param>
 /// <param name="mode">Who decides that it stands.</param>
 /// <param name="timeout">The election timeout.</param>
-/// <param name="chance">Gives numbers from 0 up to 1.</param>
+/// <param name="chance">Returns random numbers from 0 up to 1.</param>
 internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> chance)
 {
     /// <summary>After how many election timeouts without a leader a drained node stands.</summary>
@@ -36,20 +38,26 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// <summary>Whether the node leaves leading to the others, for maintenance.</summary>
     public bool IsDrained { get; set; }
 
-    /// <summary>Whether a new cluster begins only when every voter says that it has no entries.</summary>
+    /// <summary>Whether a new cluster bootstraps only when every voter reports that it has no entries.</summary>
     public bool NeedsAllToBegin { get; init; }
 
     /// <summary>Whether an operator wants the node to stand now.</summary>
     public bool IsCalled { get; set; }
 
-    /// <summary>By how much a node lets another one go first: the time of an election among near nodes.</summary>
+    /// <summary>
+    /// The time by which candidates are staggered: about the duration of an election among nearby nodes.
+    /// </summary>
     public static TimeSpan TurnOf(TimeSpan timeout) => Min(timeout / 6, _longestTurn);
 
-    /// <summary>How many others stand before a node: those between the leader and it, as the list goes round.</summary>
+    /// <summary>
+    /// How many voters campaign before a node: those between the leader and it, going round the list.
+    /// </summary>
     public static int RankOf(string node, string? leader, string[] voters) =>
         (Array.IndexOf(voters, node) - Array.IndexOf(voters, leader) - 1 + voters.Length) % voters.Length;
 
-    /// <summary>What to do next. The caller asks after every event, and again after every step but a wait.</summary>
+    /// <summary>
+    /// Decides the next step. The caller calls this after every event, and again after every step except a wait.
+    /// </summary>
     public Step Next(in NodeView view, TimeSpan now)
     {
         Observe(view, now);
@@ -78,10 +86,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return _poll is { } preVote ? ContinuePreVote(preVote, view, now) : BeginPreVote(dueAt, view, now);
     }
 
-    /// <summary>Answers a candidate.</summary>
+    /// <summary>Decides on a candidate's request.</summary>
     public Verdict Answer(in VoteRequest request, in NodeView view, TimeSpan now)
     {
-        // A node with an empty folder may have forgotten what it acknowledged. It helps only to begin a cluster.
+        // A node with an empty folder may have lost what it acknowledged, so it votes only to bootstrap a cluster.
         _knowsOfEntries |= request.LastIndex > 0;
         if (view.Disk == DiskState.Rebuilding || (view.Disk == DiskState.New && KnowsOfEntries(view)))
         {
@@ -93,13 +101,15 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return Verdict.Refuse;
         }
 
-        // An heir whose log is behind obeys an order that the leader has given up since.
+        // A hand-over wins despite leader contact, unless the successor's log is behind: then the leader has abandoned
+        // that order.
         var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
         if (request.Kind == VoteKind.HandedOver && isUpToDate && request.Term - view.Term is 0 or 1)
         {
             return Verdict.Vote;
         }
 
+        // Reject while this node leads, or has recent contact with a leader that is not known to be gone.
         if (view.Leads || (!IsLeaderGone(view) && now - view.HeardAt < timeout))
         {
             return Verdict.Refuse;
@@ -110,7 +120,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return Verdict.Vote;
         }
 
-        // The term of a pre-vote does not count: the only log that can win may be behind in its term.
+        // Ignore the term of a pre-vote: the only node whose log can win may be behind in its term.
         if (!isUpToDate)
         {
             return Verdict.Refuse;
@@ -120,10 +130,15 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return Verdict.Agree;
     }
 
-    /// <summary>This node has agreed to a candidate, and lets it go first: two would split the votes.</summary>
+    /// <summary>
+    /// Delays this node's own campaign after it has agreed to a candidate, because two candidates would split the
+    /// votes.
+    /// </summary>
     public void HoldBack(TimeSpan now) => _heldBackUntil = now + (_turn * 2);
 
-    /// <summary>A leader's process has ended for certain, so nobody need wait for it.</summary>
+    /// <summary>
+    /// Records that a leader's process has certainly ended, so there is no need to wait for the timeout.
+    /// </summary>
     public void LeaderGone(string leader, in NodeView view, TimeSpan now)
     {
         if (view.LastLeader == leader)
@@ -132,11 +147,11 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
     }
 
-    /// <summary>Whether the leader that this node heard last has ended for certain.</summary>
+    /// <summary>Whether the last known leader's process has certainly ended.</summary>
     public bool IsLeaderGone(in NodeView view) => _gone is { } gone && gone.HeardAt == view.HeardAt;
 
-    /// <summary>The leader of a term hands over: this node is cleared to stand without a pre-vote.</summary>
-    /// <returns>Why it does not stand; null when it does.</returns>
+    /// <summary>Handles a leader's order to take over, which clears this node to campaign without a pre-vote.</summary>
+    /// <returns>The reason to decline; null when it campaigns.</returns>
     public string? Order(long term, in NodeView view, TimeSpan now)
     {
         if (Refusal(view) is { } refusal)
@@ -153,15 +168,14 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return null;
     }
 
-    /// <summary>
-    /// Whether the library may raise the term now: the one gate that every way to an election passes.
-    /// </summary>
+    /// <summary>Whether the library may raise the term now. Every path to an election passes this check.</summary>
     public bool IsCleared(in NodeView view, TimeSpan now) =>
         _clearance is { } given && given.Term == view.Term && now < given.Until
         && (given.Kind == VoteKind.HandedOver || given.HeardAt == view.HeardAt);
 
     /// <summary>
-    /// The library has raised the term and voted for this node. The caller asks the voters of this poll.
+    /// Called after the library has raised the term and voted for this node. The caller sends the returned poll to the
+    /// voters.
     /// </summary>
     public Poll BeginElection(long term, in NodeView view, TimeSpan now)
     {
@@ -170,13 +184,15 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return _poll = NewPoll(PollKind.Vote, new VoteRequest(kind, term, view.LastIndex, view.LastTerm), view, now);
     }
 
-    /// <summary>Why the node does not stand, whoever asks; null when it may.</summary>
+    /// <summary>Why the node does not campaign, even on request; null when it may.</summary>
     public string? Refusal(in NodeView view) => Lack(view) ?? (IsDrained ? "is drained" : null);
 
-    /// <summary>Since when the node has been without a leader: it heard one then, or led, or started.</summary>
+    /// <summary>
+    /// Since when the node has had no leader: its last leader contact, the end of its own leadership, or its start.
+    /// </summary>
     public TimeSpan SilentSince(in NodeView view) => Max(view.HeardAt ?? default, _led?.At ?? default);
 
-    /// <summary>Who led last as far as this node knows, be it this node; null for nobody.</summary>
+    /// <summary>The last known leader, which may be this node; null for none.</summary>
     public string? LastLeader(in NodeView view) => _led?.At >= (view.HeardAt ?? default) ? self : view.LastLeader;
 
     private void Observe(in NodeView view, TimeSpan now)
@@ -204,7 +220,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         if (IsCalled)
         {
-            // Not while a leader's request is in progress: that would end each poll as it begins.
+            // Wait for a pause in the leader's requests, because each one would end the poll as it starts.
             return view.HeardAt + _turn ?? TimeSpan.Zero;
         }
 
@@ -241,7 +257,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         var isWon = IsOutdated(poll, view) || !MayStand(view, now) ? false : poll.IsWon(now);
         if (isWon is null)
         {
-            // Voters that hang must not keep requests going to a silent leader.
+            // Forget the silent leader early, so that voters that hang do not keep client requests going to it.
             var forgetAt = poll.Deadline - (timeout * 2) + _turn;
             if (view.KnowsLeader)
             {
@@ -275,8 +291,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return new Step.Count(poll.Request.Term, []);
         }
 
-        // A voter may lose its disk after its vote, and recover under the old leader before the next voter votes.
-        // That can't happen to one who still knows its vote after all have voted.
+        // A voter may lose its disk after its vote, and recover under the old leader before the next voter votes. So
+        // ask the voters again: one that still knows its vote after all have voted has not done that.
         if (poll.Kind == PollKind.Vote && poll.Majority > 2)
         {
             return new Step.Ask(_poll = new Poll(
@@ -303,7 +319,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
         else if (poll.HeardAt == view.HeardAt)
         {
-            // Longer with each failure, since nobody gains by asking often. Chance parts two who split the votes.
+            // Back off exponentially, because frequent polls gain nothing. The random factor separates two candidates
+            // that split the votes.
             var first = _turn * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
             var pause = Backoff.Of(Math.Min(_failures++, 10), first, timeout);
             _pausedUntil = now + (pause * (0.5 + chance()));
@@ -321,10 +338,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             Deadline = now + (timeout * 2),
             WaitsForAllUntil = kind switch
             {
-                // An operator's request would end before a long wait does, and the connections are made by then.
+                // An operator's request would time out during a long wait, and the connections are open by then.
                 PollKind.PreVote when view.Disk == DiskState.New && IsCalled => now + (_turn * 2),
 
-                // The voter that has the cluster's entries gets the time to say so, also when it is far or slow.
+                // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
                 PollKind.RollCall or PollKind.PreVote when view.Disk == DiskState.New => now + (timeout * 2),
                 PollKind.RollCall => timeout,
                 _ => default,
@@ -334,20 +351,20 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     private bool MayStand(in NodeView view, TimeSpan now)
     {
-        // As the last resort a drained node stands: perhaps only it has the newest entries.
+        // As a last resort a drained node campaigns, because it may be the only one with the newest entries.
         if (Lack(view) is not null || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort))
         {
             return false;
         }
 
-        // When an operator calls it, it asks anyway, so that the voters' answers say why it is not elected.
+        // On an operator's request it polls anyway, so that the voters' responses show why it is not elected.
         var own = new VoteRequest(VoteKind.Vote, view.Term + 1, view.LastIndex, view.LastTerm);
         if (!IsCalled && view.Floor?.Admits(own) == false)
         {
             return false;
         }
 
-        // A leader that a failed election deposed goes on without an operator.
+        // A leader that was deposed by a failed election campaigns again, even in manual mode.
         var isDeposed = view.Term > _led?.Term && LastLeader(view) == self;
         return mode == FailoverMode.Automatic || IsCalled || isDeposed;
     }
@@ -369,6 +386,6 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
-    /// <summary>The right to stand once, in the term after <paramref name="Term"/>.</summary>
+    /// <summary>The permission to campaign once, in the term after <paramref name="Term"/>.</summary>
     private sealed record Clearance(long Term, VoteKind Kind, TimeSpan? HeardAt, TimeSpan Until);
 }

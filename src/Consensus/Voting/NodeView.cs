@@ -15,15 +15,18 @@ internal enum DiskState
     Rebuilding,
 }
 
-/// <summary>What other nodes have told a node about the history. Its own disk may know less, if that was set back.</summary>
+/// <summary>
+/// The minimum that a candidate needs for a node's vote, from what other nodes have reported. The node's own disk may
+/// know less, if it was rolled back.
+/// </summary>
 /// <param name="Committed">A committed entry, which every leader must have.</param>
 /// <param name="ForgottenTerm">Up to which term the node may have given votes that it has forgotten.</param>
 internal sealed record VoteFloor(LogMark Committed, long ForgottenTerm)
 {
-    /// <summary>Nothing was told.</summary>
+    /// <summary>No restriction.</summary>
     public static VoteFloor None { get; } = new(default, 0);
 
-    /// <summary>Whether a candidate may have the node's vote, as far as this goes.</summary>
+    /// <summary>Whether a candidate meets this minimum.</summary>
     public bool Admits(in VoteRequest request) => !new LogMark(request.LastTerm, request.LastIndex).IsBefore(Committed)
         && (request.Kind == VoteKind.Before || ForgottenTerm == 0 || request.Term > ForgottenTerm);
 }
@@ -49,15 +52,17 @@ internal readonly record struct NodeView
     /// <summary>Whether it has all that it ever acknowledged.</summary>
     public DiskState Disk { get; init; }
 
-    /// <summary>What other nodes have told it; null for nothing.</summary>
+    /// <summary>The minimum for its vote, from other nodes' reports; null for none.</summary>
     public VoteFloor? Floor { get; init; }
 
     /// <summary>The names of the voters, in the order of the members.</summary>
     public required string[] Voters { get; init; }
 
-    /// <summary>The leader that it heard last; null before any.</summary>
+    /// <summary>The leader that it last heard from; null if there was none.</summary>
     public string? LastLeader { get; init; }
 
-    /// <summary>When it heard that leader, counted from the node's start; null before any.</summary>
+    /// <summary>
+    /// The time of its last contact with that leader, counted from the node's start; null if there was none.
+    /// </summary>
     public TimeSpan? HeardAt { get; init; }
 }

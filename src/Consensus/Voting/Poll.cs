@@ -2,23 +2,25 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Voting;
 
-/// <summary>Why a candidate asks the voters.</summary>
+/// <summary>The purpose of a <see cref="Poll"/>.</summary>
 internal enum PollKind
 {
-    /// <summary>A pre-vote right after the start. It needs every voter: one that is out of reach may lead.</summary>
+    /// <summary>
+    /// A pre-vote right after startup. It needs every voter, because an unreachable one may be the leader.
+    /// </summary>
     RollCall,
 
-    /// <summary>Whether they would vote for it.</summary>
+    /// <summary>A pre-vote: whether the voters would vote for the candidate.</summary>
     PreVote,
 
-    /// <summary>For their votes.</summary>
+    /// <summary>The real vote.</summary>
     Vote,
 
-    /// <summary>Whether those who voted for it still know that.</summary>
+    /// <summary>A check that those who voted for the candidate still know their vote.</summary>
     Confirmation,
 }
 
-/// <summary>A voter's part in a poll.</summary>
+/// <summary>A voter's response in a poll.</summary>
 internal enum Ballot
 {
     /// <summary>It agrees.</summary>
@@ -31,11 +33,11 @@ internal enum Ballot
     Unreachable,
 }
 
-/// <summary>One round of a candidate's requests, and the answers so far. The candidate agrees with itself.</summary>
-/// <param name="kind">Why it asks.</param>
+/// <summary>One round of a candidate's requests, and the responses so far. The candidate agrees with itself.</summary>
+/// <param name="kind">The poll's purpose.</param>
 /// <param name="request">What it sends.</param>
 /// <param name="self">Its name.</param>
-/// <param name="others">Those whom it asks.</param>
+/// <param name="others">The voters that are polled.</param>
 /// <param name="majority">How many must agree, the candidate among them.</param>
 internal sealed class Poll(PollKind kind, VoteRequest request, string self, string[] others, int majority)
 {
@@ -49,18 +51,16 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
 
     public int Majority => majority;
 
-    /// <summary>
-    /// When the candidate had last heard a leader as it asked. A leader that it hears later ends the poll.
-    /// </summary>
+    /// <summary>The candidate's last leader contact when the poll started. Later contact ends the poll.</summary>
     public TimeSpan? HeardAt { get; init; }
 
     /// <summary>
-    /// Whether a node with an empty folder asks to begin a cluster. A voter refuses that only if the cluster has begun
-    /// already, so one no ends the poll.
+    /// Whether the candidate has an empty folder and wants to bootstrap a cluster. A voter rejects that only if the
+    /// cluster already exists, so one rejection ends the poll.
     /// </summary>
     public bool IsFounding { get; init; }
 
-    /// <summary>Until then a majority is not enough while an answer is missing.</summary>
+    /// <summary>Until then a majority is not enough while a response is missing.</summary>
     public TimeSpan WaitsForAllUntil { get; init; }
 
     /// <summary>The poll is lost if it is still open then.</summary>
@@ -69,10 +69,10 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// <summary>Those who agree, the candidate among them.</summary>
     public string[] Votes => [self, .. _ballots.Where(one => one.Value == Ballot.Yes).Select(one => one.Key)];
 
-    /// <summary>What the others said, for people.</summary>
+    /// <summary>The other voters' responses, as text for operators.</summary>
     public string Answers => string.Join(", ", _ballots.Select(one => $"{one.Key} {Describe(one.Value)}"));
 
-    /// <summary>Takes a voter's answer.</summary>
+    /// <summary>Records a voter's response.</summary>
     public void Add(string voter, Ballot ballot) => _ballots[voter] = ballot;
 
     /// <summary>Whether it is won; null while it is open.</summary>

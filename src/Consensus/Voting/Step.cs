@@ -7,19 +7,23 @@ internal abstract record Step
     {
     }
 
-    /// <summary>Nothing, until something happens or this time is over.</summary>
+    /// <summary>Wait until an event occurs or this time has passed.</summary>
     public sealed record Wait(TimeSpan For) : Step;
 
-    /// <summary>The node names the silent leader no more, so that requests wait for the next one.</summary>
+    /// <summary>Stop naming the silent leader, so that requests wait for the next one.</summary>
     public sealed record ForgetLeader : Step;
 
-    /// <summary>The node sends the poll's request to the other voters, and gives their answers to the poll.</summary>
+    /// <summary>Send the poll's request to the other voters, and add their responses to the poll.</summary>
     public sealed record Ask(Poll Poll) : Step;
 
-    /// <summary>The library raises the term and votes for this node, which a majority cleared in this poll.</summary>
+    /// <summary>
+    /// Have the library raise the term and vote for this node. A majority agreed to that in this poll.
+    /// </summary>
     public sealed record Stand(Poll ClearedBy) : Step;
 
-    /// <summary>The election of a term is over. The library counts these votes; there are none if it is lost.</summary>
+    /// <summary>
+    /// The election of a term has ended. Pass these votes to the library; there are none if it was lost.
+    /// </summary>
     public sealed record Count(long Term, string[] Votes) : Step;
 }
 
@@ -32,6 +36,6 @@ internal enum Verdict
     /// <summary>It says yes to a pre-vote.</summary>
     Agree,
 
-    /// <summary>The library judges the term, the log and the vote that was given.</summary>
+    /// <summary>The library decides, by the term, the log and any earlier vote.</summary>
     Vote,
 }

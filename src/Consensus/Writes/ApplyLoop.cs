@@ -5,12 +5,11 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Feeds what is committed to the state machine, in order, one run at a time. Anything that goes wrong here would make this
+/// Applies committed entries to the state machine, in order, one run at a time. Any failure here would make this
 /// replica differ from the others, so it ends the process.
-/// <para>
-/// It runs on the thread pool when somebody waits for it: a leader's callers, a follower's readers. Otherwise on a thread that gives way
-/// to the rest, for what a follower has yet to write and to answer its leader is what the cluster's writes wait for.
-/// </para>
+/// <para> It runs on the thread pool when a caller waits for it: a writer on the leader, or a reader on a follower.
+/// Otherwise it runs on a low-priority thread, because the cluster's writes wait for a follower's log writes and
+/// responses, not for its rows. </para>
 /// </summary>
 internal sealed class ApplyLoop(
     IRaftLog log, IStateMachine machine, CommitProgress progress, ProgressGate revisions, Proposer proposer,
@@ -18,10 +17,15 @@ internal sealed class ApplyLoop(
 {
     private const int ReadBytes = 4 << 20;
 
-    /// <summary>So many entries behind, rows are applied like anything else: on a busy machine they would fall back further and further.</summary>
+    /// <summary>
+    /// With more unapplied entries than this, the loop runs at normal priority. On a busy machine it would otherwise
+    /// fall further and further behind.
+    /// </summary>
     private const int MostBehind = 16;
 
-    /// <summary>So are entries of more bytes than that: who begins to wait while one is being applied must wait for its end.</summary>
+    /// <summary>
+    /// The same limit in bytes. A caller that starts to wait while an entry is being applied must wait for its end.
+    /// </summary>
     private const int MostBytesBehind = 64 << 10;
 
     private readonly Lock _gate = new();
@@ -29,7 +33,7 @@ internal sealed class ApplyLoop(
     // Held while entries are being applied.
     private readonly AsyncLock _mutex = new();
 
-    // Guarded by the gate: who applies, or is about to, and whether more was committed since it last looked.
+    // Guarded by the lock: which runner applies or is about to, and whether more was committed since it last checked.
     private volatile Runner _runner;
     private bool _hasMore;
     private LowPriorityThread? _quiet;
@@ -44,29 +48,32 @@ internal sealed class ApplyLoop(
         /// <summary>The thread pool.</summary>
         Pool,
 
-        /// <summary>The thread that gives way.</summary>
+        /// <summary>The low-priority thread.</summary>
         Quiet,
     }
 
-    /// <summary>Whether this node leads, and so has callers that wait for their entries. Those of a loop by itself always wait.</summary>
+    /// <summary>
+    /// Whether this node leads, and so has callers that wait for their entries. The default assumes that it does.
+    /// </summary>
     public Func<bool> Leads { private get; init; } = static () => true;
 
-    /// <summary>Told of the history's first write, before anybody else is.</summary>
+    /// <summary>Called when the history's first write is applied, before any waiter is woken.</summary>
     public Action<AppliedPosition>? FirstWrite { private get; init; }
 
-    /// <summary>Told the term of each entry that is applied.</summary>
+    /// <summary>Called with the term of each applied entry.</summary>
     public Action<long>? TermApplied { private get; init; }
 
     private bool IsAwaited =>
         progress.Committed - progress.Applied.Reached > MostBehind || progress.Applied.IsAwaited || revisions.IsAwaited || Leads()
         || log.BytesFrom(progress.Applied.Reached + 1) > MostBytesBehind;
 
-    /// <summary>More is committed.</summary>
+    /// <summary>Called when the commit index rises.</summary>
     public void Wake()
     {
         lock (_gate)
         {
-            // Asked in here: who begins to wait is either seen now, or hurries what is begun below.
+            // Decide under the lock: a new waiter is either seen now, or its Hurry finds the runner that is started
+            // below.
             var next = IsAwaited ? Runner.Pool : Runner.Quiet;
             _hasMore = true;
             if (_runner == Runner.Nobody || (_runner == Runner.Quiet && next == Runner.Pool))
@@ -76,7 +83,9 @@ internal sealed class ApplyLoop(
         }
     }
 
-    /// <summary>Somebody waits for what is committed: if that was left to the quiet thread, it is no longer.</summary>
+    /// <summary>
+    /// Called when a caller starts to wait. Moves the work from the low-priority thread to the thread pool.
+    /// </summary>
     public void Hurry()
     {
         lock (_gate)
@@ -93,10 +102,10 @@ internal sealed class ApplyLoop(
     public async Task DrainAsync(CancellationToken cancellation) =>
         await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
 
-    /// <summary>Waits until nothing is being applied, and lets nothing be applied until the result is disposed.</summary>
+    /// <summary>Waits until nothing is being applied, and blocks applying until the result is disposed.</summary>
     public ValueTask<AsyncLock.Holder> PauseAsync() => _mutex.TakeAsync();
 
-    /// <summary>Applies nothing any more, once this has returned: log and rows may be closed.</summary>
+    /// <summary>Stops applying for good. The log and the rows may be closed when this returns.</summary>
     public async ValueTask CloseAsync()
     {
         lock (_gate)
@@ -107,7 +116,7 @@ internal sealed class ApplyLoop(
 
         using (await _mutex.TakeAsync().ConfigureAwait(false))
         {
-            // Whatever was under way has ended.
+            // Any run that was in progress has ended.
         }
     }
 
@@ -147,7 +156,7 @@ internal sealed class ApplyLoop(
         }
     }
 
-    /// <summary>Whether there is anything left for a runner, in whose place another may go on.</summary>
+    /// <summary>Whether a runner has more to do. It has not if another runner has taken over.</summary>
     private bool HasWork(Runner runner)
     {
         lock (_gate)
@@ -170,8 +179,8 @@ internal sealed class ApplyLoop(
 
     private void ApplyCommitted(Runner runner)
     {
-        // Those who came while the quiet thread applied an entry are told here, and not there: what goes on then may begin new threads,
-        // which give way as their maker does.
+        // Wake the waiters that arrived while the low-priority thread applied an entry. That thread must not do it:
+        // their continuations may start threads, which would inherit its priority.
         revisions.Advance(machine.Applied.Revision);
         progress.Applied.Advance(machine.Applied.Index);
         var applied = progress.Applied.Reached;

@@ -4,26 +4,31 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Says which of the waiting proposals the next entry has room for on the disks. A proposal is judged at its turn, by
-/// the rows as they are then. So it waits behind others that need the room, and is refused only if it can't go alone.
+/// Decides which of the waiting proposals fit into the next entry, given the free disk space. A proposal's cost is
+/// estimated when its turn comes, from the rows as they are then. So it waits behind others that need the space, and is
+/// rejected only if it does not fit alone.
 /// </summary>
 /// <param name="self">This node, which leads.</param>
 /// <param name="store">The rows.</param>
-/// <param name="room">The room on this node's disk; it is looked at anew when the argument says so.</param>
-/// <param name="majority">The voter with the least room in the majority with the most; null when none says.</param>
+/// <param name="room">The free space on this node's disk. The argument says whether to measure it again.</param>
+/// <param name="majority">
+/// The voter with the least space in the majority with the most; null when none has reported.
+/// </param>
 internal sealed class EntryRoom(
     string self, IStateMachine store, Func<bool, Room> room, Func<(string Node, PeerRoom Room)?> majority)
 {
-    /// <summary>The reserve of a disk that is not low has room for so much.</summary>
+    /// <summary>A cost that always fits into the reserve of a disk that is not low.</summary>
     private const long Harmless = 16 << 20;
 
     /// <summary>
-    /// So short a write goes on where longer ones are refused: a lease may hold a lock or the address of a dead
-    /// service, and a saved position lets history go.
+    /// A write this small is accepted when larger ones are rejected: a lease may hold a lock or a dead service's
+    /// address, and a saved position lets history be dropped.
     /// </summary>
     private const long Short = 4 << 10;
 
-    /// <summary>Even short writes leave so much: without it no file can be rewritten, so no room comes back.</summary>
+    /// <summary>
+    /// Even small writes leave this much free. Without it no file can be rewritten, so no space is reclaimed.
+    /// </summary>
     private const long ForRewrites = 16 << 20;
 
     /// <summary>The bytes that one transaction may cost now.</summary>
@@ -31,10 +36,11 @@ internal sealed class EntryRoom(
 
     /// <summary>Sets the <see cref="PendingProposal.Refusal"/> of the first proposals.</summary>
     /// <param name="waiting">The proposals in their order; at least one.</param>
-    /// <param name="isApplied">Whether the rows show all entries before this one.</param>
-    /// <returns>How many were judged, at least one. The others wait for a later entry.</returns>
+    /// <param name="isApplied">Whether the rows reflect all earlier entries.</param>
+    /// <returns>How many proposals were decided, at least one. The others wait for a later entry.</returns>
     public int Judge(ReadOnlySpan<PendingProposal> waiting, bool isApplied)
     {
+        // Fast path: accept the proposals whose worst-case costs fit together, without reading rows.
         var (disk, count, worst) = (Look(anew: false), 0, 0L);
         while (!disk.IsLow && count < waiting.Length && (worst += waiting[count].WorstCost) <= disk.Together)
         {
@@ -53,7 +59,8 @@ internal sealed class EntryRoom(
         }
         catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
         {
-            // The node stops, or a caller has given up and taken its bytes back. Applying the entry meets a true fault.
+            // The node is stopping, or a caller has cancelled and reused its buffer. A real fault shows when the entry
+            // is applied.
             return 1;
         }
     }
@@ -92,7 +99,10 @@ internal sealed class EntryRoom(
         return waiting.Length;
     }
 
-    /// <summary>A follower's rows are the leader's, so they need about the same room to work.</summary>
+    /// <summary>
+    /// The tighter of this node's disk and the majority's. A follower has the leader's rows, so it needs about the same
+    /// working space.
+    /// </summary>
     private Disk Look(bool anew)
     {
         var own = room(anew);
@@ -105,12 +115,15 @@ internal sealed class EntryRoom(
     /// <summary>The disk that an entry must fit on.</summary>
     private readonly record struct Disk(string Node, long Free, Room Own, bool IsLow, long Unwritten)
     {
-        /// <summary>For one transaction. A part of what is left may always go, so a low disk can be cleared.</summary>
+        /// <summary>
+        /// The limit for one transaction. A fraction of the remaining space is always allowed, so that a low disk can
+        /// be cleared.
+        /// </summary>
         public long Alone => Math.Max(Math.Max((Left - Own.Working) / 2, Left / 8), IsLow ? 0 : Harmless);
 
         /// <summary>
-        /// For transactions that share an entry. They leave the reserve alone: what can wait must not take it, and
-        /// followers tell their room late.
+        /// The limit for transactions that share an entry. It leaves the reserve untouched: writes that can wait must
+        /// not use it, and followers report their space late.
         /// </summary>
         public long Together => Math.Max((Left - Own.Working - Own.Reserve) / 4, Math.Min(Alone, Harmless));
 
@@ -122,7 +135,7 @@ internal sealed class EntryRoom(
             var endsLeases = transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease];
             if (IsLow && endsLeases)
             {
-                // Nobody paces expiry, so it leaves half of the reserve to the rewrites that give room back.
+                // Lease expiry is not throttled, so it leaves half of the reserve to the rewrites that reclaim space.
                 most = Math.Clamp((Free - Unwritten - (Own.Reserve / 2)) / 2, 0, most);
             }
 

@@ -2,7 +2,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Writes;
 
-/// <summary>One proposal and who waits for it. It is answered once: whoever comes first decides.</summary>
+/// <summary>One proposal, and the task that its caller awaits. The first result that is set wins.</summary>
 internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durability durability)
     : TaskCompletionSource<Proposal>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
@@ -15,7 +15,7 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
     /// <inheritdoc cref="EntryCost.WorstOf(ReadOnlySpan{byte})"/>
     public long WorstCost { get; init; }
 
-    /// <summary>Why the entry that it was judged for leaves it out; null when it is not refused.</summary>
+    /// <summary>Why it was left out of the next entry; null when it is not rejected.</summary>
     public Proposal.NoRoom? Refusal { get; set; }
 
     /// <summary>The batch it travels in; null while it waits.</summary>
@@ -26,7 +26,9 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
     }
 }
 
-/// <summary>The proposals that share a log entry, and the one name by which they are answered.</summary>
+/// <summary>
+/// The proposals that share a log entry, and the request id by which the applied entry is matched to them.
+/// </summary>
 internal sealed class Batch(RequestId id, PendingProposal[] proposals)
 {
     private int _slotHeld = 1;
@@ -45,12 +47,12 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
     /// <summary>When the application of its entry began; 0 when it is not known to have.</summary>
     public long AppliedFrom { get; set; }
 
-    /// <summary>When that ended; 0 when nobody wanted to know.</summary>
+    /// <summary>When that ended; 0 unless tracing is on.</summary>
     public long AppliedBy { get; set; }
 
-    /// <summary>Gives back the batch's slot: true for the first call only.</summary>
+    /// <summary>Releases the batch's in-flight slot. Returns true for the first call only.</summary>
     public bool ReleaseSlot() => Interlocked.Exchange(ref _slotHeld, 0) == 1;
 
-    /// <summary>One proposal is waited for no longer: true when it was the last.</summary>
+    /// <summary>Records that one proposal's caller no longer waits. Returns true when it was the last.</summary>
     public bool Abandon() => Interlocked.Decrement(ref _waiting) == 0;
 }

@@ -4,12 +4,12 @@ using RaftCluster.Node.Consensus.Telemetry;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// A proposal, told as steps of the request that it is made for. Its entry is shared with others: how long the commit and the
-/// application of that took is told of each request that waited for it.
+/// Traces a proposal as spans of its request. Several requests share an entry, so each gets its own spans for the
+/// entry's commit and application.
 /// </summary>
 internal static class ProposalSpan
 {
-    /// <summary>Proposes a transaction, and tells how that went.</summary>
+    /// <summary>Proposes a transaction, and records its spans.</summary>
     public static async ValueTask<Proposal> TellAsync(
         Proposer proposer, ReadOnlyMemory<byte> transaction, Durability durability, TimeProvider time, bool held,
         CancellationToken cancellation)

@@ -5,8 +5,10 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <content>How proposals leave the queue.</content>
 internal sealed partial class Proposer
 {
-    /// <summary>Begins an entry.</summary>
-    /// <returns>The proposals that its length allows, which still wait; null when no entry is to be made now.</returns>
+    /// <summary>Acquires an in-flight slot for a new entry.</summary>
+    /// <returns>
+    /// The proposals that fit into the entry, which stay queued; null when no entry is to be made now.
+    /// </returns>
     private List<PendingProposal>? TakeSlot()
     {
         lock (_gate)
@@ -34,8 +36,10 @@ internal sealed partial class Proposer
         }
     }
 
-    /// <summary>Takes proposals out of the queue, but for those whose callers have given up meanwhile.</summary>
-    /// <returns>Those that are not refused; null when none is left, and the slot is free again.</returns>
+    /// <summary>Removes proposals from the queue, skipping those whose callers have cancelled meanwhile.</summary>
+    /// <returns>
+    /// The batch of those that are not rejected; null when none is left, in which case the slot is released.
+    /// </returns>
     private Batch? TakeBatch(ReadOnlySpan<PendingProposal> judged)
     {
         lock (_gate)
@@ -90,7 +94,7 @@ internal sealed partial class Proposer
         {
             if (pending.Task.IsCompleted && pending.Batch is null)
             {
-                return; // It was refused, and has left the queue.
+                return; // It was rejected, and has left the queue.
             }
 
             if (pending.Batch is null)
@@ -106,7 +110,7 @@ internal sealed partial class Proposer
         }
     }
 
-    /// <summary>Takes a proposal that still waits out of the queue: it is certain that it never was proposed.</summary>
+    /// <summary>Removes a waiting proposal from the queue. It was certainly never proposed.</summary>
     private void Forget(PendingProposal pending)
     {
         var before = _waiting.Count;

@@ -9,14 +9,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Takes all that came while one entry was under way and proposes it as the next one: that is where throughput
-/// comes from, and an idle cluster proposes at once.
+/// Batches the leader's transactions into log entries, and completes each caller when its entry is applied. All
+/// transactions that arrive while one entry is in flight share the next one. That gives throughput under load, and an
+/// idle cluster still proposes at once.
 /// </summary>
 /// <param name="raft">The library's node.</param>
 /// <param name="log">The log.</param>
 /// <param name="leaderTerm">The term this node leads in.</param>
 /// <param name="isApplied">Whether all that is committed is applied here.</param>
-/// <param name="versions">Sees that entries of a version may be proposed; says why they may not.</param>
+/// <param name="versions">Checks that entries of a format may be proposed.</param>
 /// <param name="matches">What the voters have on their disks.</param>
 /// <param name="options">The bounds.</param>
 /// <param name="time">The clock.</param>
@@ -45,10 +46,10 @@ internal sealed partial class Proposer(
 
     private bool IsDrained => _underWay == 0 && _waiting.Count == 0;
 
-    /// <summary>Keeps entries within the room on the disks; null when that is not watched.</summary>
+    /// <summary>Keeps entries within the free disk space; null when that is not monitored.</summary>
     public EntryRoom? Room { get; set; }
 
-    /// <summary>Whether it takes nothing.</summary>
+    /// <summary>Whether it rejects all proposals.</summary>
     public bool IsPaused => _paused;
 
     /// <summary>How many proposals are in no entry yet, and their bytes.</summary>
@@ -63,19 +64,19 @@ internal sealed partial class Proposer(
         }
     }
 
-    /// <summary>Proposes one transaction and awaits its answer.</summary>
+    /// <summary>Proposes one transaction and awaits its response.</summary>
     public ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool held = false) =>
         NodeTrace.IsOn
             ? ProposalSpan.TellAsync(this, transaction, durability, time, held, cancellation)
             : ProposeAsync(transaction, durability, taken: null, cancellation, held);
 
-    /// <summary>Proposes one transaction and awaits its answer.</summary>
+    /// <summary>Proposes one transaction and awaits its response.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="durability">When the answer may be given.</param>
-    /// <param name="taken">Told the proposal as it waits; null for nobody.</param>
-    /// <param name="cancellation">How long.</param>
-    /// <param name="held">Whether it waits until somebody calls <see cref="ProposeWaiting"/>.</param>
+    /// <param name="durability">When the response may be given.</param>
+    /// <param name="taken">Called with the proposal before it is queued; may be null.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <param name="held">Whether it is deferred until the next call of <see cref="ProposeWaiting"/>.</param>
     internal async ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction, Durability durability, Action<PendingProposal>? taken, CancellationToken cancellation, bool held = false)
     {
@@ -84,12 +85,12 @@ internal sealed partial class Proposer(
             return Ended(new Proposal.NotLeader());
         }
 
-        // What every node can apply needs no look at the members.
+        // A format that every node can apply needs no check of the members.
         var format = EntryCodec.FormatOf(transaction.Span);
         if (format > options.FirstStateVersion || versions.ChecksEveryWrite)
         {
             var allowing = versions.AllowAsync(format, cancellation);
-            held &= allowing.IsCompleted; // Otherwise whoever holds it may have gone on meanwhile.
+            held &= allowing.IsCompleted; // Otherwise the caller may have called ProposeWaiting already.
             if (await allowing.ConfigureAwait(false) is { } refusal)
             {
                 return Ended(refusal);
@@ -146,7 +147,7 @@ internal sealed partial class Proposer(
         return answer;
     }
 
-    /// <summary>Takes no more proposals, as if this node did not lead: it hands over.</summary>
+    /// <summary>Rejects new proposals as if this node did not lead. Used during a hand-over.</summary>
     public void Pause()
     {
         lock (_gate)
@@ -155,7 +156,7 @@ internal sealed partial class Proposer(
         }
     }
 
-    /// <summary>Completes when nothing waits or is under way; call it while paused.</summary>
+    /// <summary>Completes when no proposal is waiting or in flight. Call it while paused.</summary>
     public Task DrainAsync()
     {
         lock (_gate)
@@ -170,17 +171,17 @@ internal sealed partial class Proposer(
         }
     }
 
-    /// <summary>Takes proposals again, when it leads.</summary>
+    /// <summary>Accepts proposals again.</summary>
     public void Resume() => _paused = false;
 
-    /// <summary>Answers the batch that an applied entry names, if this node proposed it.</summary>
+    /// <summary>Completes the batch of an applied entry, if this node proposed it.</summary>
     /// <param name="entry">The entry.</param>
     /// <param name="outcomes">What each of its transactions did.</param>
     /// <param name="begun">When its application began.</param>
     public void Applied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long begun)
     {
 #if CHAOS
-        // The very index of a replaced entry goes to the new leader's empty one, which answers nobody.
+        // A replaced entry's own index goes to the new leader's empty entry, which completes no batch.
         if ((_byIndex.TryRemove(entry.Index, out var stale) || _byIndex.TryRemove(entry.Index - 1, out stale)) && Mutant.Is(Mutant.StaleContext))
         {
             _batches.TryRemove(stale.Id, out _);
@@ -207,7 +208,7 @@ internal sealed partial class Proposer(
         batch.AppliedFrom = begun;
         batch.AppliedBy = NodeTrace.IsOn ? time.GetTimestamp() : 0;
 
-        // The next batch goes out before this one's callers are woken: they may keep this thread for a while.
+        // Send the next batch before waking this one's callers, because they may occupy this thread for a while.
         Release(batch);
         for (var at = 0; at < batch.Proposals.Length; at++)
         {
@@ -215,7 +216,7 @@ internal sealed partial class Proposer(
         }
     }
 
-    /// <summary>Proposes what waits, as far as there is room for more entries under way.</summary>
+    /// <summary>Proposes the waiting transactions, as far as the limit of entries in flight allows.</summary>
     public void ProposeWaiting()
     {
         try
@@ -232,15 +233,15 @@ internal sealed partial class Proposer(
         }
         catch (Exception failure) when (failure is not ObjectDisposedException)
         {
-            // The slot stays taken, so this node would lead on and never write again.
+            // The slot is never released, so this node would keep leading and never write again.
             BackgroundTasks.Report("proposer", OnFailure.EndNode, failure);
         }
     }
 
     /// <summary>
-    /// An entry of a term is applied, so no entry of an earlier term follows. A deposed leader's callers must not wait
-    /// for theirs: a request for a lock would do so for its whole wait. A snapshot may have had such an entry, so its
-    /// outcome is unknown.
+    /// Fails the batches of earlier terms when an entry of this term is applied, because none of them can follow it.
+    /// Otherwise a deposed leader's callers would wait until their deadlines, which for a lock request are long. The
+    /// outcome is unknown, because a snapshot may have included such an entry.
     /// </summary>
     public void TermApplied(long term)
     {
@@ -309,8 +310,8 @@ internal sealed partial class Proposer(
                 }
             }
 
-            // Once appended, the entry may be committed yet, by this node or a later leader: it is answered when it is
-            // applied here, when a later term is, or when its caller cancels.
+            // An appended entry may still be committed, by this node or a later leader. Its callers get their result
+            // when it is applied here, when a later term is, or when they cancel.
         }
         finally
         {

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Compares this node's state hash with the leader's at the same entry. What is committed is the same everywhere, so rows
-/// that differ mean broken code, memory or disk, at one of the two: this one stops rather than serve them.
+/// Compares this node's state hash with the leader's at the same entry. Committed entries are the same everywhere, so
+/// different hashes mean a bug, bad memory or a bad disk on one of the two. This node then stops rather than serve its
+/// rows.
 /// </summary>
 internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMeasures measures, Action<int, string> stop)
 {
@@ -15,12 +16,12 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
     private readonly StateAt[] _states = new StateAt[Remembered];
     private (string Leader, StateAt State) _claim = ("", default);
 
-    /// <summary>What this node's rows are now: what it tells the others when it leads.</summary>
+    /// <summary>This node's current state, which it sends to the others when it leads.</summary>
     public StateAt Now => applied() is { Index: > 0 } position ? new StateAt(position.Index, position.StateHash) : default;
 
     /// <summary>
-    /// What the rows were after the newest entry whose index is a multiple of <see cref="ConsensusFigures.StateCheckEvery"/>: what
-    /// all nodes tell of is the same. Nothing when this node did not apply that entry since its start.
+    /// The state after the newest entry whose index is a multiple of <see cref="ConsensusFigures.StateCheckEvery"/>, so
+    /// that all nodes report the same entry. Empty when this node has not applied that entry since its start.
     /// </summary>
     public StateAt Told
     {
@@ -35,7 +36,7 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
         }
     }
 
-    /// <summary>This node applied an entry.</summary>
+    /// <summary>Records the state after an applied entry.</summary>
     public void Applied(in AppliedPosition position)
     {
         lock (_gate)
@@ -49,7 +50,7 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
         }
     }
 
-    /// <summary>A leader says what its rows were.</summary>
+    /// <summary>Checks the state that a leader has sent.</summary>
     public void Claimed(string leader, in StateAt theirs)
     {
         if (theirs.Index == 0)
@@ -60,14 +61,14 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
         lock (_gate)
         {
             var mine = _states[theirs.Index % Remembered];
-            mine = mine.Index == theirs.Index ? mine : Now; // Where it stood at its start, or by a snapshot.
+            mine = mine.Index == theirs.Index ? mine : Now; // The position at startup, or after a snapshot.
             if (mine.Index == theirs.Index)
             {
                 Compare(leader, theirs, mine);
             }
             else if (theirs.Index > applied().Index && applied().Index >= _claim.State.Index)
             {
-                // Compared when this node comes to it; until then later claims can wait for a later round.
+                // Compare it when this node reaches that entry. Until then, later states from the leader are ignored.
                 _claim = (leader, theirs);
             }
         }

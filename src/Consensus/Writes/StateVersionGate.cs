@@ -4,8 +4,8 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Holds back an entry of a new format until all members can apply it, and begins a new cluster with the newest format
-/// that they all apply.
+/// Delays an entry of a new format until all members can apply it, by raising the cluster's state version first. It
+/// also gives a new cluster the newest version that all its members support.
 /// </summary>
 internal sealed class StateVersionGate(
     ConsensusOptions options,
@@ -24,7 +24,7 @@ internal sealed class StateVersionGate(
 
     private volatile bool _hasAllowedWrite;
 
-    /// <summary>Up to which version entries may be proposed.</summary>
+    /// <summary>The newest entry format that may be proposed.</summary>
     public int Current => options.StateVersionOf(configurations.Newest(log).Configuration);
 
     /// <summary>Whether this node, once it leads, must call <see cref="BeginAsync"/> before its first write.</summary>
@@ -44,8 +44,8 @@ internal sealed class StateVersionGate(
         static (_, _) => new(new MembershipAnswer.NotLeader());
 
     /// <summary>
-    /// Gives a new cluster its state version. If a member has not stated its own yet, the log notes that the cluster is
-    /// new, so that any later leader can finish this.
+    /// Gives a new cluster its state version. If a member has not reported its own yet, the log records that the
+    /// cluster is new, so that any later leader can finish this.
     /// </summary>
     /// <returns>False when this node does not lead, or the time is up.</returns>
     public async ValueTask<bool> BeginAsync(CancellationToken cancellation)
@@ -87,8 +87,8 @@ internal sealed class StateVersionGate(
 
     /// <inheritdoc cref="IProposer.AllowAsync"/>
     /// <remarks>
-    /// The first who needs one has the state version raised, and others wait for that. So an upgraded cluster that
-    /// needs nothing new can go back to the version before.
+    /// The first caller that needs a newer version has it raised, and others wait for that. So an upgraded cluster that
+    /// uses nothing new can still be rolled back.
     /// </remarks>
     public async ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation)
     {
@@ -118,7 +118,7 @@ internal sealed class StateVersionGate(
                     case MembershipAnswer.Done:
                         break;
                     case MembershipAnswer.Refused { Reason: MembershipRefusal.ChangeInProgress }:
-                        // One that is not in the log yet can't be waited for by its index.
+                        // A change that is not in the log yet has no index to wait for, so also pause.
                         await progress.Applied.WaitAsync(newest.Index, cancellation).ConfigureAwait(false);
                         await Task.Delay(options.HeartbeatInterval / 4, time, cancellation).ConfigureAwait(false);
                         break;
@@ -157,7 +157,7 @@ internal sealed class StateVersionGate(
             return false;
         }
 
-        // No write may overtake an origin that was drawn in the belief that there is none.
+        // No write may overtake an origin that was drawn on the assumption that there is no write.
         using var turn = await _raising.TakeAsync(cancellation).ConfigureAwait(false);
         _hasAllowedWrite = true;
         return true;

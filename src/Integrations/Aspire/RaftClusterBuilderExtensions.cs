@@ -7,12 +7,14 @@ namespace Aspire.Hosting;
 /// <summary>Adds a RaftCluster to an app host.</summary>
 public static class RaftClusterBuilderExtensions
 {
-    /// <summary>Adds a cluster whose nodes run as processes on this machine. It is no part of a deployment.</summary>
+    /// <summary>Adds a cluster whose nodes run as processes on this machine. It is excluded from deployments.</summary>
     /// <param name="builder">The app host.</param>
     /// <param name="name">The resource's name. Services find the connection string <c>raft</c> by themselves.</param>
-    /// <param name="nodes">How many: 1 to 9.</param>
-    /// <param name="port">The first of two ports for each node, all in a row; null for free ones.</param>
-    /// <param name="dataFolder">Keeps the data between runs, which needs a port; null to begin empty each time.</param>
+    /// <param name="nodes">The number of nodes, from 1 to 9.</param>
+    /// <param name="port">The first of a consecutive range with two ports per node; null picks free ports.</param>
+    /// <param name="dataFolder">
+    /// A folder that preserves the data between runs, which requires a port; null starts empty each time.
+    /// </param>
     public static IResourceBuilder<RaftClusterResource> AddRaftCluster(
         this IDistributedApplicationBuilder builder, [ResourceName] string name, int nodes = 3, int? port = null,
         string? dataFolder = null)
@@ -81,7 +83,7 @@ public static class RaftClusterBuilderExtensions
                 context.Args.Add(
                     $"--data={Path.GetFullPath(Path.Combine(folder, place.Id), builder.AppHostDirectory)}");
             })
-            // Nodes tell clients their own addresses, so no proxy stands before them.
+            // Nodes advertise their own addresses to clients, so they are not proxied.
             .WithHttpEndpoint(place.HttpPort, place.HttpPort, isProxied: false)
             .WithEndpoint("http", endpoint => endpoint.TargetHost = "127.0.0.1")
             .WithUrl($"{place.Http}/ui", "Console")

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Aspire.Hosting;
 
-/// <summary>The data of a cluster that ends with its app host.</summary>
+/// <summary>A data folder that is deleted when the app host stops.</summary>
 internal sealed class TemporaryFolder : IDisposable
 {
     /// <summary>An app host that ends by Ctrl+C stops, but does not dispose of its services.</summary>
@@ -18,7 +18,7 @@ internal sealed class TemporaryFolder : IDisposable
         }
         catch (Exception held) when (held is IOException or UnauthorizedAccessException)
         {
-            // A temporary file that a node still holds must not fail the host's end.
+            // A file that a node still has open must not fail the host's shutdown.
         }
     }
 }

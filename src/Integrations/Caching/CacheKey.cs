@@ -5,20 +5,22 @@ using System.Text;
 namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
-/// The keys of an entry's rows. All begin with the instance's name, so a token for that name covers them. Only in those
-/// that the cache makes up a tilde follows.
+/// Derives the row keys of a cache entry. All start with the instance name, so a token limited to that prefix covers
+/// them. Only generated keys have a tilde after it.
 /// </summary>
 internal readonly record struct CacheKey(string Instance, string Key)
 {
     private const int Longest = 1024;
 
-    /// <summary>In characters; it leaves room for a hash and a part's id.</summary>
+    /// <summary>
+    /// The maximum length of an instance name in characters, which leaves space for a hash and a chunk's id.
+    /// </summary>
     private const int LongestInstance = 256;
 
-    /// <summary>The key itself, or its hash where a table can't take it.</summary>
+    /// <summary>The entry's row key: the key itself, or its hash if it is not a valid table key.</summary>
     internal string Row => Key is not ['~', ..] && IsPlain(Whole) ? Whole : $"{Home}~key/{Hash(Whole)}";
 
-    /// <summary>How the keys of the parts of its long values begin.</summary>
+    /// <summary>The key prefix of the chunks of the entry's large values.</summary>
     internal string Parts => $"{Home}~part/{Hash(Whole)}/";
 
     private string Whole { get; } = Instance + Key;
@@ -30,7 +32,9 @@ internal readonly record struct CacheKey(string Instance, string Key)
         && !key.AsSpan().ContainsAnyInRange('\ud800', '\udfff')
         && Encoding.UTF8.GetByteCount(key) <= Longest;
 
-    /// <summary>Of UTF-16, since UTF-8 would make all halves of surrogate pairs alike.</summary>
+    /// <summary>
+    /// Hashes the UTF-16 bytes, because UTF-8 would map all unpaired surrogates to the same character.
+    /// </summary>
     private static string Hash(string key) =>
         Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan())));
 }

@@ -4,12 +4,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Caching;
 
-/// <summary>An entry as it is stored: with its value, or with the id and the number of its value's parts.</summary>
+/// <summary>A stored cache entry. It contains either the value, or the id and chunk count of a large value.</summary>
 internal sealed record CacheRow(ReadOnlyMemory<byte> Value, long? Until, long? Sliding, string? Id, int Parts)
 {
     internal Expiry Expiry => new(Until, Sliding);
 
-    /// <summary>Null without a row, and for one that is no entry: the next write replaces that.</summary>
+    /// <summary>Parses a row. Returns null if it is absent or not a cache entry; the next write replaces it.</summary>
     internal static CacheRow? Read(Row? row)
     {
         try

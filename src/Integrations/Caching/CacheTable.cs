@@ -3,7 +3,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
-/// The cache's table. A missing one is empty, and a write makes it, so only that write needs a leader.
+/// Accesses the cache's table. A missing table reads as empty and the first write creates it, so only that write needs
+/// a leader.
 /// </summary>
 internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan? timeout)
 {
@@ -30,7 +31,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         }
     }
 
-    /// <returns>The time of the write whose expiry was moved; null when there is no row, or a newer one.</returns>
+    /// <returns>The revision of the write whose expiry was moved; null if there is no row, or a newer one.</returns>
     internal async Task<long?> TouchAsync(string key, TimeSpan life, CancellationToken cancellationToken)
     {
         try
@@ -44,7 +45,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         }
     }
 
-    /// <returns>False if another write during this call has made the row anew.</returns>
+    /// <returns>False if a concurrent write has recreated the row.</returns>
     internal async Task<bool> DeleteAsync(string key, CancellationToken cancellationToken)
     {
         try
@@ -61,14 +62,17 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
     internal IAsyncEnumerable<Row> ListKeysAsync(string prefix, CancellationToken cancellationToken) =>
         _rows.ListAsync(new RangeQuery { Prefix = prefix, KeysOnly = true }, _read, cancellationToken);
 
-    /// <summary>The row is the same then, whether the first attempt was applied or not.</summary>
+    /// <summary>
+    /// Whether a later write superseded this one. The row is then the same whether or not the first attempt was
+    /// applied.
+    /// </summary>
     private static bool IsOvertaken(OutcomeUnknownException repeated) =>
         repeated.Problem is { Code: "copies-timeout", Field: "Idempotency-Repeat" };
 
     private async Task<PutResult.Written> WriteAsync(
         string key, CacheRow row, TimeSpan life, CancellationToken cancellationToken)
     {
-        // Without a time, the table's default counts: an operator can so bound what would stay for ever.
+        // Without a TTL the table's default applies, which lets an operator bound entries that would never expire.
         var options = _write with { TimeToLive = life == Timeout.InfiniteTimeSpan ? null : life };
         var json = row.ToJson();
         var result = await OrNothingAsync(_rows.PutAsync(key, json, options, cancellationToken));

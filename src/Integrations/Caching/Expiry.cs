@@ -2,9 +2,9 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace RaftCluster.Extensions.Caching;
 
-/// <summary>When an entry ends.</summary>
-/// <param name="Until">Its absolute end, in milliseconds since 1970; null for none.</param>
-/// <param name="Sliding">How many milliseconds it outlives its last use; null for any number.</param>
+/// <summary>The expiration policy of a cache entry.</summary>
+/// <param name="Until">The absolute expiration in Unix milliseconds; null for none.</param>
+/// <param name="Sliding">The sliding expiration in milliseconds; null for none.</param>
 internal readonly record struct Expiry(long? Until, long? Sliding)
 {
     private const long Shortest = 100;
@@ -27,11 +27,11 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
             until ?? options.AbsoluteExpiration?.ToUnixTimeMilliseconds(), Milliseconds(options.SlidingExpiration));
     }
 
-    /// <summary>Whether a use must move the expiry of a row that has so much time left.</summary>
+    /// <summary>Whether an access must extend the expiry of a row with this much time left.</summary>
     internal bool MustSlide(TimeSpan? left, long now) => Sliding is { } sliding && left is { } time
         && time.TotalMilliseconds < Math.Min(sliding, (Until ?? long.MaxValue) - now - Spare(sliding));
 
-    /// <summary>The time to live of the entry's row, within what a node takes.</summary>
+    /// <summary>Returns the TTL for the entry's row, within the range that a node accepts.</summary>
     /// <param name="now">The time.</param>
     /// <param name="longer">Milliseconds to add.</param>
     internal TimeSpan TimeToLive(long now, long longer = 0)

@@ -4,8 +4,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
-/// Values that are too long for a row, in parts. Each value has an id of its own, and its entry is written after its
-/// parts, so no reader gets half a value or parts of two.
+/// Stores values that are too large for one row as several chunks. Each value has a unique id, and its entry is written
+/// after its chunks, so a reader never gets a partial value or a mix of two.
 /// </summary>
 internal sealed class LongValues(CacheTable table)
 {
@@ -14,13 +14,15 @@ internal sealed class LongValues(CacheTable table)
 
     internal const int MostParts = 64;
 
-    /// <summary>Milliseconds by which parts outlive their entry, which is written later.</summary>
+    /// <summary>Milliseconds by which chunks outlive their entry, which is written later.</summary>
     private const long Longer = TimeSpan.MillisecondsPerMinute;
 
-    /// <summary>Microseconds after which no writer is still on its way from a part to its entry.</summary>
+    /// <summary>Microseconds after which a chunk without an entry is considered abandoned by its writer.</summary>
     private const long Abandoned = 10 * TimeSpan.MicrosecondsPerMinute;
 
-    /// <summary>Replaces a part's number in the key of a row which says that a value's entry was written.</summary>
+    /// <summary>
+    /// Replaces the chunk number in the key of a marker row, which records that the value's entry was written.
+    /// </summary>
     private const string Finished = "finished";
 
     private const int MaximumSeen = 10_000;
@@ -83,12 +85,14 @@ internal sealed class LongValues(CacheTable table)
         }
     }
 
-    /// <summary>Removes the parts that a write has made useless, and those that earlier writers left.</summary>
+    /// <summary>
+    /// Deletes the chunks that a write has made obsolete, and those that earlier writers left behind.
+    /// </summary>
     /// <param name="key">The entry's key.</param>
     /// <param name="own">The entry that was written.</param>
     /// <param name="replaced">The entry that was there just before.</param>
     /// <param name="written">The time of the write.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     internal async Task RemoveUnusedAsync(
         CacheKey key, CacheRow own, CacheRow? replaced, long written, CancellationToken cancellationToken)
     {
@@ -102,8 +106,8 @@ internal sealed class LongValues(CacheTable table)
             var parts = await table.ListKeysAsync(key.Parts, cancellationToken).ToListAsync(cancellationToken);
             if (own.Parts > 0 && parts.Exists(part => IdOf(part) != own.Id && IdOf(part) != replaced?.Id))
             {
-                // Another writer is under way, and may replace this entry without having seen it. Each says that it has
-                // finished and then looks again, so the last one knows of all.
+                // A concurrent writer may replace this entry without having seen it. Each writer marks itself finished
+                // and then lists again, so the last one sees them all.
                 var mark = new CacheRow(default, null, null, null, 0);
                 var life = TimeSpan.FromMicroseconds(Abandoned);
                 _ = await table.PutAsync($"{key.Parts}{own.Id}/{Finished}", mark, life, cancellationToken);
@@ -126,17 +130,17 @@ internal sealed class LongValues(CacheTable table)
         }
         catch (RaftClusterException)
         {
-            // The caller's write is done. What is left here expires, or goes with the key's next long value.
+            // The caller's write succeeded. Leftover chunks expire, or are deleted with the key's next large value.
         }
 
         string? IdOf(Row part) => LongValues.IdOf(key, part);
     }
 
-    /// <summary>Removes the parts of a value that a short one has replaced unseen.</summary>
+    /// <summary>Deletes the chunks of a large value that a small one has replaced without reading it first.</summary>
     /// <remarks>A concurrent writer of a long value may lose its parts here. Its entry then reads as missing.</remarks>
     /// <param name="key">The entry's key.</param>
     /// <param name="written">The time of the short value's write.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     internal async Task RemoveReplacedAsync(CacheKey key, long written, CancellationToken cancellationToken)
     {
         try
@@ -158,7 +162,8 @@ internal sealed class LongValues(CacheTable table)
         }
         catch (RaftClusterException)
         {
-            // The caller's write is done. What is left here expires, or goes with the key's next removal or long value.
+            // The caller's write succeeded. Leftover chunks expire, or are deleted with the key's next removal or large
+            // value.
         }
     }
 
@@ -179,7 +184,7 @@ internal sealed class LongValues(CacheTable table)
         }
         catch (RaftClusterException)
         {
-            // What is left here expires, or goes with the key's next removal or long value.
+            // Leftover chunks expire, or are deleted with the key's next removal or large value.
         }
     }
 

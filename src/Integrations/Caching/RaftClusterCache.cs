@@ -12,7 +12,7 @@ namespace RaftCluster.Extensions.Caching;
 /// </summary>
 public sealed class RaftClusterCache : IBufferDistributedCache
 {
-    /// <summary>The longest value, in bytes: 32 MiB.</summary>
+    /// <summary>The maximum size of a value, in bytes: 32 MiB.</summary>
     public const int MaximumValueLength = LongValues.PartLength * LongValues.MostParts;
 
     private readonly CacheTable _table;
@@ -21,8 +21,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     private readonly string? _instance;
     private readonly TimeProvider _time;
 
-    /// <summary>A cache on a client, which stays its caller's.</summary>
-    /// <param name="client">The cluster.</param>
+    /// <summary>Creates a cache. The caller keeps ownership of the client.</summary>
+    /// <param name="client">The client for the cluster.</param>
     /// <param name="options">The table; null for the defaults.</param>
     /// <param name="timeProvider">The clock of absolute expiration; null for the system's.</param>
     /// <exception cref="OptionsValidationException">An option is wrong; the message names it.</exception>
@@ -154,7 +154,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         var place = KeyOf(key);
         if (await _table.DeleteAsync(place.Row, token).ConfigureAwait(false))
         {
-            // Parts may outlive their entry. A write that loses its parts here is concurrent, and counts as earlier.
+            // Chunks may outlive their entry. A concurrent write that loses its chunks here is ordered before this
+            // removal.
             await _longValues.RemoveAllAsync(place, token).ConfigureAwait(false);
         }
     }
@@ -185,7 +186,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         }
         catch (RaftClusterException failed) when (failed.Problem?.Status is not 403)
         {
-            // The value was read, and is good also while the cluster takes no writes.
+            // The value was read successfully, so return it even while the cluster accepts no writes.
         }
     }
 
@@ -205,7 +206,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
                 return;
             }
 
-            // A newer entry got the old one's time. It gets its own back, unless it was replaced in turn.
+            // The touch gave a newer entry the old entry's expiry. Restore its own, unless it was replaced in turn.
             if (await FindAsync(key, CancellationToken.None).ConfigureAwait(false) is not { } newer
                 || newer.Row.Revision != moved)
             {

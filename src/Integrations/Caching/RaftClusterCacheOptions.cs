@@ -9,16 +9,16 @@ public sealed class RaftClusterCacheOptions : IOptions<RaftClusterCacheOptions>
     /// <summary>A table without a leader. The first write makes it if it is missing. Default: <c>cache</c>.</summary>
     public string Table { get; set; } = "cache";
 
-    /// <summary>Goes before every key, so that applications can share a table.</summary>
+    /// <summary>A prefix for every key, so that applications can share a table.</summary>
     public string? InstanceName { get; set; }
 
-    /// <summary>How long a request may take with its retries; null for the client's time.</summary>
+    /// <summary>The timeout of a request, including retries; null uses the client's timeout.</summary>
     public TimeSpan? Timeout { get; set; }
 
     RaftClusterCacheOptions IOptions<RaftClusterCacheOptions>.Value => this;
 }
 
-/// <summary>Says what is wrong with a cache's options.</summary>
+/// <summary>Validates a cache's options.</summary>
 internal sealed partial class CacheOptionsValidation : IValidateOptions<RaftClusterCacheOptions>
 {
     public ValidateOptionsResult Validate(string? name, RaftClusterCacheOptions options)

@@ -14,7 +14,7 @@ public static class RaftClusterCacheServices
     /// added before, or else one with the settings of the section <c>RaftCluster</c>.
     /// </summary>
     /// <param name="services">The services.</param>
-    /// <param name="configure">Changes the options; null for their defaults.</param>
+    /// <param name="configure">Configures the options; null keeps the defaults.</param>
     public static IServiceCollection AddRaftClusterCache(
         this IServiceCollection services, Action<RaftClusterCacheOptions>? configure = null)
     {

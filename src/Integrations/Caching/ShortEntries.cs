@@ -3,18 +3,18 @@ using RaftCluster.Client;
 namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
-/// The entries without parts that this process has last read or written. A write that replaces one of them, or no
-/// entry, need not look for parts. For any thread.
+/// Remembers the unchunked entries that this process last read or wrote. A write that replaces one of them, or creates
+/// a new entry, need not look for leftover chunks. Thread-safe.
 /// </summary>
 internal sealed class ShortEntries
 {
-    /// <summary>A key takes the slot of another one, whose next write then costs one request more.</summary>
+    /// <summary>On a collision one key evicts another, whose next write then costs an extra request.</summary>
     private readonly Known?[] _slots = new Known?[16_384];
 
     internal void Add(CacheKey key, long revision, long version) =>
         _slots[SlotOf(key.Row)] = new Known(key.Row, revision, version);
 
-    /// <summary>Whether a write is known to have replaced no parts.</summary>
+    /// <summary>Whether a write is known not to have replaced a chunked value.</summary>
     internal bool Explain(CacheKey key, PutResult.Written written) => written.Version == 1
         || (_slots[SlotOf(key.Row)] is { } known && known.Key == key.Row && known.Version == written.Version - 1
             && known.Revision >= written.CreatedRevision);

@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Extensions.Configuration;
 
-/// <summary>The values that each row gives, by the row's key. An array's own path has the value null.</summary>
+/// <summary>
+/// The configuration values that each row provides, by row key. An array's own path has the value null.
+/// </summary>
 internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dictionary<string, string?>> Rows)
 {
     private static readonly StringComparer _paths = StringComparer.OrdinalIgnoreCase;
@@ -37,7 +39,9 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
         return new(all.Where(setting => setting.Value is not null || !sections.Contains(setting.Key)), _paths);
     }
 
-    /// <summary>Says which settings have different values in rows of which neither has the longer key.</summary>
+    /// <summary>
+    /// Reports settings that have different values in rows with equally long keys, where neither takes precedence.
+    /// </summary>
     internal IEnumerable<string> Clashes()
     {
         foreach (var equals in Rows.GroupBy(row => row.Key.Length))

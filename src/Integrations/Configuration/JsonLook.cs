@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Extensions.Configuration;
 
 /// <summary>
-/// Tells JSON with a typo from a text that merely begins with a bracket, as templates, routes, patterns and IPv6
-/// addresses do.
+/// Heuristics that distinguish JSON with a typo from text that merely starts with a bracket, such as templates, routes,
+/// patterns and IPv6 addresses.
 /// </summary>
 internal static partial class JsonLook
 {
@@ -13,7 +13,7 @@ internal static partial class JsonLook
     /// <summary>Whether a text begins with a bracket, behind any comments.</summary>
     internal static bool MayBeJson(string text) => WithoutComments(text) is ['[' or '{', ..];
 
-    /// <summary>Whether whoever wrote a text meant JSON.</summary>
+    /// <summary>Whether the text was apparently intended as JSON.</summary>
     internal static bool IsMeantAsJson(string text)
     {
         var rest = WithoutComments(text);
@@ -58,7 +58,7 @@ internal static partial class JsonLook
     [GeneratedRegex("""^\{ \s* ( ["'\u201c\u201d\u201e\u2018\u2019] | // | /\* | \#\s | , | \z )""", Options)]
     private static partial Regex QuotedName();
 
-    /// <summary>A name without quotes, and what no format or route constraint begins with.</summary>
+    /// <summary>Matches an unquoted property name, but not a format item or route constraint.</summary>
     [GeneratedRegex(
         """
         ^\{ \s* [^\W\d][\w.-]*

@@ -6,13 +6,14 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Extensions.Configuration;
 
 /// <summary>
-/// The last good values in a file that only its user can read. A failure of the file never ends a service.
+/// Caches the last good values in a file that only its user can read. File errors are reported, and never stop the
+/// service.
 /// </summary>
 internal sealed partial class LocalCopy(string path, string prefix, Action<Exception> report)
 {
     private const int Version = 1;
 
-    /// <summary>Null when the source wants none, or the user has no folder for it.</summary>
+    /// <summary>Returns null if the source disables the copy, or the user has no folder for it.</summary>
     internal static LocalCopy? Of(RaftClusterConfigurationSource source, Action<Exception> report)
     {
         var path = string.IsNullOrWhiteSpace(source.LocalCopyPath) ? DefaultPath(source) : source.LocalCopyPath;

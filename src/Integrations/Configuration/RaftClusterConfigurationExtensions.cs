@@ -23,7 +23,10 @@ public static class RaftClusterConfigurationExtensions
         return builder.Add(source);
     }
 
-    /// <summary>Never disposed of: that would also end what it shares with the final configuration.</summary>
+    /// <summary>
+    /// Builds the sources added so far. The result is never disposed of, because it shares objects with the final
+    /// configuration.
+    /// </summary>
     private static IConfigurationRoot BuildEarlier(IConfigurationBuilder builder)
     {
         var earlier = new ConfigurationBuilder();

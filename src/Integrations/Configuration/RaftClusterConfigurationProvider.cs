@@ -3,7 +3,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Configuration;
 
-/// <summary>Lists the rows, and then follows their changes from the revision of that list.</summary>
+/// <summary>
+/// A configuration provider that lists the rows below a prefix, and then follows their changes from that listing's
+/// revision.
+/// </summary>
 internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, IDisposable
 {
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(2);
@@ -56,7 +59,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     public override string ToString() => $"RaftCluster '{_source.Prefix}'";
 
-    /// <returns>The first revision that was not read; null when the cluster is away.</returns>
+    /// <returns>The first revision that was not read; null if the cluster is unavailable.</returns>
     private async Task<long?> StartAsync(CancellationToken stopped)
     {
         try
@@ -202,7 +205,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         }
         catch (AggregateException listeners)
         {
-            // Options that refuse a new value throw here. The next change may mend it.
+            // Options that reject a new value throw here. The next change may fix it.
             Report(listeners);
         }
     }

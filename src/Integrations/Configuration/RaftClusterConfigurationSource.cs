@@ -3,18 +3,23 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Configuration;
 
-/// <summary>Which rows make a configuration, and what happens while the cluster is away.</summary>
+/// <summary>
+/// A configuration source that reads the rows below a key prefix, and can fall back to a local copy while the cluster
+/// is unavailable.
+/// </summary>
 public sealed class RaftClusterConfigurationSource : IConfigurationSource
 {
     /// <summary>A source of the rows below a prefix.</summary>
-    /// <param name="prefix">How the keys begin. Without a final slash, the row of this very key counts too.</param>
+    /// <param name="prefix">
+    /// The key prefix. Without a trailing slash, the row with exactly this key is included.
+    /// </param>
     public RaftClusterConfigurationSource(string prefix)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(prefix);
         Prefix = prefix;
     }
 
-    /// <summary>How the keys of the rows begin.</summary>
+    /// <summary>The key prefix of the rows.</summary>
     public string Prefix { get; }
 
     /// <summary>The nodes, the token and the CA.</summary>
@@ -24,23 +29,28 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
     public bool ReloadOnChange { get; set; } = true;
 
     /// <summary>
-    /// Whether a start goes on without the values that neither the cluster nor the local copy can give: while the
-    /// cluster is away, or of a row that can't be read.
+    /// Whether startup continues without values that neither the cluster nor the local copy can provide, because the
+    /// cluster is unavailable or a row can't be read.
     /// </summary>
     public bool Optional { get; set; }
 
-    /// <summary>Whether a start fails on a prefix without rows. Otherwise <see cref="OnError"/> hears of it.</summary>
+    /// <summary>
+    /// Whether startup fails if the prefix has no rows. Otherwise this is reported to <see cref="OnError"/>.
+    /// </summary>
     public bool RequireRows { get; set; }
 
-    /// <summary>Whether the values are kept in a file, for a start while the cluster is away. Default: true.</summary>
+    /// <summary>
+    /// Whether to cache the values in a file, so that the service can start while the cluster is unavailable. Default:
+    /// true.
+    /// </summary>
     public bool KeepLocalCopy { get; set; } = true;
 
-    /// <summary>That file; null or empty for one below the user's local application data.</summary>
+    /// <summary>The path of the local copy; null or empty uses a file in the user's local application data.</summary>
     public string? LocalCopyPath { get; set; }
 
     /// <summary>
-    /// Hears of what the provider outlives, such as a row that can't be read. By default it writes a line to standard
-    /// error, because a host has no logger yet while it reads its configuration.
+    /// Receives the errors that the provider survives, such as a row that can't be read. By default it writes a line to
+    /// standard error, because a host has no logger yet while it reads its configuration.
     /// </summary>
     public Action<Exception> OnError { get; set; } = error => Console.Error.WriteLine($"RaftCluster: {error.Message}");
 

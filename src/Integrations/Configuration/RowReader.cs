@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Configuration;
 
-/// <summary>Makes settings of a row: one of a text, and many of a JSON document.</summary>
+/// <summary>Converts a row to settings: one for plain text, and many for a JSON document.</summary>
 internal static class RowReader
 {
     private static readonly UTF8Encoding _strict = new(
@@ -16,13 +16,16 @@ internal static class RowReader
         AllowTrailingCommas = true,
     };
 
-    /// <summary>A row's place in the configuration; null for a neighbour, as config/apple is of config/app.</summary>
+    /// <summary>
+    /// Returns a row's configuration path; null for a key that only shares the prefix, as config/apple does with
+    /// config/app.
+    /// </summary>
     internal static string? PathOf(string prefix, string key) =>
         key.Length == prefix.Length || prefix[^1] is '/' or ':' || key[prefix.Length] == '/'
             ? string.Join(':', key[prefix.Length..].Split('/', StringSplitOptions.RemoveEmptyEntries))
             : null;
 
-    /// <summary>Whether a row only stands for a folder, as in Consul's exports.</summary>
+    /// <summary>Whether a row only represents a folder, as in Consul's exports.</summary>
     internal static bool IsFolder(string key, RowValue row) => key.EndsWith('/') && row.Value.IsEmpty;
 
     /// <exception cref="FormatException">The row is no text, or broken JSON.</exception>

@@ -2,10 +2,10 @@ using RaftCluster.Client;
 
 namespace Medallion.Threading.RaftCluster;
 
-/// <summary>Waits so long for a hold; null when the time is over.</summary>
+/// <summary>Tries to acquire a lock within a timeout; returns null if it expires.</summary>
 internal delegate Task<LockHandle?> TryHold(TimeSpan timeout, CancellationToken cancellationToken);
 
-/// <summary>DistributedLock's four ways to acquire, of one way to wait.</summary>
+/// <summary>Implements DistributedLock's four acquire methods on top of one <see cref="TryHold"/> delegate.</summary>
 internal sealed class Acquisition(string name, TryHold hold)
 {
     internal IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>

@@ -5,10 +5,12 @@ using RaftCluster.Client;
 
 namespace Medallion.Threading.RaftCluster;
 
-/// <summary>A name in a cluster. Only the names that this package makes up have a tilde.</summary>
+/// <summary>The cluster, name and options of a lock. Only names that this package generates contain a tilde.</summary>
 internal sealed class LockPlace
 {
-    /// <summary>Of a lock's 1,024 bytes, the rest is for a ticket.</summary>
+    /// <summary>
+    /// The maximum name length. The rest of a lock name's 1,024 bytes is reserved for a ticket's suffix.
+    /// </summary>
     private const int Longest = 960;
 
     internal LockPlace(string name, RaftClusterClient client, RaftClusterLockOptions? options)
@@ -34,7 +36,10 @@ internal sealed class LockPlace
         (await Client.Locks.TryAcquireAsync(Name, Options with { Wait = timeout }, cancellationToken)
             as LockResult.Acquired)?.Handle;
 
-    /// <summary>The name itself, or its beginning and its hash: a token for names that begin so still fits.</summary>
+    /// <summary>
+    /// Returns the name if it is valid, or else its start plus a hash, so that a token limited to a prefix still covers
+    /// it.
+    /// </summary>
     private static string SafeName(string name)
     {
         if (name.Length > 0 && name.All(IsPlain) && Encoding.UTF8.GetByteCount(name) <= Longest)

@@ -2,15 +2,17 @@ using RaftCluster.Client;
 
 namespace Medallion.Threading.RaftCluster;
 
-/// <summary>The cluster's lock of a name, which <c>raftctl lock</c> takes too. It is not reentrant.</summary>
+/// <summary>
+/// A distributed mutex. It is the same lock that <c>raftctl lock</c> acquires for this name, and it is not reentrant.
+/// </summary>
 public sealed class RaftClusterDistributedLock : IDistributedLock
 {
     private readonly Acquisition _lock;
 
-    /// <summary>Names it; nothing is sent yet.</summary>
-    /// <param name="name">Any text.</param>
-    /// <param name="client">The cluster.</param>
-    /// <param name="options">How it is held; null for the defaults.</param>
+    /// <summary>Creates the object without contacting the cluster.</summary>
+    /// <param name="name">The name, which may be any string.</param>
+    /// <param name="client">The client for the cluster.</param>
+    /// <param name="options">The lock options; null for the defaults.</param>
     public RaftClusterDistributedLock(
         string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {

@@ -2,16 +2,19 @@ using RaftCluster.Client;
 
 namespace Medallion.Threading.RaftCluster;
 
-/// <summary>Many readers or one writer, in the order of their coming: readers can't starve a writer.</summary>
+/// <summary>
+/// A distributed lock for many readers or one writer. Requests are served in order of arrival, so readers can't starve
+/// a writer.
+/// </summary>
 public sealed class RaftClusterDistributedReaderWriterLock : IDistributedReaderWriterLock
 {
     private readonly Acquisition _read;
     private readonly Acquisition _write;
 
-    /// <summary>Names it; nothing is sent yet.</summary>
-    /// <param name="name">Any text.</param>
-    /// <param name="client">The cluster.</param>
-    /// <param name="options">How it is held; null for the defaults.</param>
+    /// <summary>Creates the object without contacting the cluster.</summary>
+    /// <param name="name">The name, which may be any string.</param>
+    /// <param name="client">The client for the cluster.</param>
+    /// <param name="options">The lock options; null for the defaults.</param>
     public RaftClusterDistributedReaderWriterLock(
         string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {

@@ -2,16 +2,18 @@ using RaftCluster.Client;
 
 namespace Medallion.Threading.RaftCluster;
 
-/// <summary>At most so many holders at a time, in the order of their coming.</summary>
+/// <summary>A distributed semaphore, which admits a limited number of holders in order of arrival.</summary>
 public sealed class RaftClusterDistributedSemaphore : IDistributedSemaphore
 {
     private readonly Acquisition _ticket;
 
-    /// <summary>Names it; nothing is sent yet.</summary>
-    /// <param name="name">Any text.</param>
-    /// <param name="maxCount">How many may hold it. All its users must state the same.</param>
-    /// <param name="client">The cluster.</param>
-    /// <param name="options">How it is held; null for the defaults.</param>
+    /// <summary>Creates the object without contacting the cluster.</summary>
+    /// <param name="name">The name, which may be any string.</param>
+    /// <param name="maxCount">
+    /// The maximum number of holders. All users of the semaphore must specify the same number.
+    /// </param>
+    /// <param name="client">The client for the cluster.</param>
+    /// <param name="options">The lock options; null for the defaults.</param>
     public RaftClusterDistributedSemaphore(
         string name, int maxCount, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {

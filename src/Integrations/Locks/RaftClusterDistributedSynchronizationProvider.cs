@@ -3,7 +3,7 @@ using RaftCluster.Client;
 namespace Medallion.Threading.RaftCluster;
 
 /// <summary>Makes the locks, reader-writer locks and semaphores of one cluster.</summary>
-/// <param name="client">The cluster.</param>
+/// <param name="client">The client for the cluster.</param>
 /// <param name="options">How they are held; null for the defaults.</param>
 public sealed class RaftClusterDistributedSynchronizationProvider(
     RaftClusterClient client, RaftClusterLockOptions? options = null)

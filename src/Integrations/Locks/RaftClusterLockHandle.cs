@@ -3,7 +3,8 @@ using RaftCluster.Client;
 namespace Medallion.Threading.RaftCluster;
 
 /// <summary>
-/// A hold, which ends when this is disposed of. Every lock and semaphore of this package returns one.
+/// An acquired lock or semaphore, which is released when this is disposed of. Every lock and semaphore of this package
+/// returns this type.
 /// </summary>
 public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
 {
@@ -11,12 +12,12 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
 
     internal RaftClusterLockHandle(LockHandle held) => (_held, Fence) = (held, held.Fence);
 
-    /// <summary>Releases a hold that nobody can reach any more; it would be renewed for ever otherwise.</summary>
+    /// <summary>Releases an unreachable handle, which would otherwise be renewed forever.</summary>
     ~RaftClusterLockHandle() => _ = ReleaseAsync();
 
     /// <summary>
-    /// The cluster takes a write with this fence only while the hold lasts. Its number is higher than that of every
-    /// earlier hold which excluded this one.
+    /// The fencing token. The cluster accepts a write with it only while the lock is held. Its number is higher than
+    /// that of every earlier acquisition that excluded this one.
     /// </summary>
     public Fence Fence { get; }
 

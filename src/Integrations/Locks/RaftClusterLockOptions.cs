@@ -6,8 +6,8 @@ public sealed class RaftClusterLockOptions
     internal const string Rule = $"{nameof(RaftClusterLockOptions)}.{nameof(Expiry)} is between 100 ms and a day.";
 
     /// <summary>
-    /// How long a hold outlives a process that died: 100 ms to a day. A handle renews it by itself. Default: 10
-    /// seconds.
+    /// How long a lock stays held after its process dies, from 100 ms to a day. The handle renews it automatically.
+    /// Default: 10 seconds.
     /// </summary>
     public TimeSpan Expiry { get; set; } = TimeSpan.FromSeconds(10);
 

@@ -15,7 +15,7 @@ public static class RaftClusterLockServices
     /// else one with the settings of the section <c>RaftCluster</c>.
     /// </summary>
     /// <param name="services">The services.</param>
-    /// <param name="configure">Changes the options; null for their defaults.</param>
+    /// <param name="configure">Configures the options; null keeps the defaults.</param>
     public static IServiceCollection AddRaftClusterLocks(
         this IServiceCollection services, Action<RaftClusterLockOptions>? configure = null)
     {

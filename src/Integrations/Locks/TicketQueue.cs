@@ -4,8 +4,9 @@ using RaftCluster.Client;
 namespace Medallion.Threading.RaftCluster;
 
 /// <summary>
-/// The holders and waiters of a semaphore or a reader-writer lock. Each has a ticket: a lock with a name of its own, so
-/// that it has a lease and a fence. Fences give the order, and nobody can get ahead of a ticket that is already there.
+/// The queue of holders and waiters of a semaphore or a reader-writer lock. Each has a ticket: a cluster lock with a
+/// unique name, which gives it a lease and a fence. Fences order the tickets, so a new ticket never gets ahead of an
+/// existing one. A ticket waits until the tickets ahead of it admit it.
 /// </summary>
 internal sealed class TicketQueue(LockPlace place, string kind)
 {
@@ -14,9 +15,9 @@ internal sealed class TicketQueue(LockPlace place, string kind)
 
     private readonly string _prefix = $"{place.Name}~{kind}/";
 
-    /// <summary>The way to a hold for tickets of a role.</summary>
-    /// <param name="role">What others see of such a ticket.</param>
-    /// <param name="admits">Whether it is a hold, by the roles of the tickets ahead.</param>
+    /// <summary>Returns the acquire function for tickets of one role.</summary>
+    /// <param name="role">The role, which other waiters see in the ticket's name.</param>
+    /// <param name="admits">Decides from the roles of the tickets ahead whether this ticket holds the lock.</param>
     internal TryHold Of(string role, Func<IEnumerable<string>, bool> admits) => (timeout, cancellationToken) =>
         TryHoldAsync(role, ahead => admits(ahead.Select(RoleOf)), timeout, cancellationToken);
 
@@ -41,7 +42,7 @@ internal sealed class TicketQueue(LockPlace place, string kind)
             var isHeld = false;
             try
             {
-                // The first look is taken whatever the timeout is.
+                // Always check once, whatever the timeout.
                 var ahead = await ListAheadAsync(ticket, cancellationToken);
                 isHeld = ahead is not null && (admits(ahead) || await WaitAsync(ticket, ahead, admits, wait.Token))
                     && !ticket.Lost.IsCancellationRequested;
@@ -66,7 +67,7 @@ internal sealed class TicketQueue(LockPlace place, string kind)
         return null;
     }
 
-    /// <returns>False when the time is over, or the ticket is lost.</returns>
+    /// <returns>False if the wait timed out or the ticket was lost.</returns>
     private async Task<bool> WaitAsync(
         LockHandle ticket, HashSet<string>? ahead, Func<HashSet<string>, bool> admits, CancellationToken waiting)
     {

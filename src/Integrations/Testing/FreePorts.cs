@@ -3,7 +3,9 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Testing;
 
-/// <summary>Ports below those that systems give to connections, so that none takes the port of a killed node.</summary>
+/// <summary>
+/// Finds free ports below the ephemeral range, so that no outgoing connection takes the port of a killed node.
+/// </summary>
 internal static class FreePorts
 {
     private const int First = 20_000;
@@ -11,7 +13,7 @@ internal static class FreePorts
 
     private static int _given = Random.Shared.Next(Count);
 
-    /// <summary>This process gives a port again only after all others.</summary>
+    /// <summary>Returns free ports. This process reuses a port only after it has gone through all others.</summary>
     internal static int[] Find(int count)
     {
         int[] ports =

@@ -10,8 +10,8 @@ public sealed record NodeCommand(string FileName, IReadOnlyList<string> Argument
     private const string Variable = "RAFTCLUSTER_NODE";
     private const string Assembly = "raftcluster-node.dll";
 
-    /// <summary>Finds the node that this package brings, or the one that <c>RAFTCLUSTER_NODE</c> names.</summary>
-    /// <param name="path">Another program or assembly of a node; null for that one.</param>
+    /// <summary>Finds the node that ships with this package, or the one that <c>RAFTCLUSTER_NODE</c> names.</summary>
+    /// <param name="path">The program or assembly of another node; null for the default.</param>
     /// <exception cref="FileNotFoundException">There is no node.</exception>
     public static NodeCommand Find(string? path = null)
     {
@@ -28,7 +28,7 @@ public sealed record NodeCommand(string FileName, IReadOnlyList<string> Argument
 
     private static string Host()
     {
-        // The runtime lies in <root>/shared/Microsoft.NETCore.App/<version>/, and its host in <root>.
+        // The runtime is in <root>/shared/Microsoft.NETCore.App/<version>/, and its host in <root>.
         var name = OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet";
         var host = Path.GetFullPath(Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "..", "..", "..", name));
         return File.Exists(host) ? host : name;

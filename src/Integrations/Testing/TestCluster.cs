@@ -4,7 +4,7 @@ using RaftCluster.Client;
 namespace RaftCluster.Testing;
 
 /// <summary>
-/// Real nodes on this machine, for one test or many. Disposing of it ends them and removes their data.
+/// A cluster of real node processes on this machine, for tests. Disposing of it stops the nodes and deletes their data.
 /// </summary>
 public sealed class TestCluster : IAsyncDisposable
 {
@@ -48,19 +48,19 @@ public sealed class TestCluster : IAsyncDisposable
     /// <summary>The nodes, also those that are down.</summary>
     public IReadOnlyList<TestClusterNode> Nodes { get; }
 
-    /// <summary>Where clients reach them.</summary>
+    /// <summary>The nodes' HTTP endpoints.</summary>
     public IReadOnlyList<Uri> Endpoints { get; }
 
-    /// <summary>What a service takes as <c>ConnectionStrings:raft</c>.</summary>
+    /// <summary>The connection string, for a service's <c>ConnectionStrings:raft</c>.</summary>
     public string ConnectionString { get; }
 
-    /// <summary>A client, which ends with the cluster.</summary>
+    /// <summary>A client that is disposed of with the cluster.</summary>
     public RaftClusterClient Client { get; }
 
     /// <summary>Starts an empty cluster, and returns when all its nodes are ready.</summary>
-    /// <param name="nodes">How many: 1 to 9.</param>
-    /// <param name="options">How; null for the defaults.</param>
-    /// <param name="cancellationToken">Gives up, and ends the nodes.</param>
+    /// <param name="nodes">The number of nodes, from 1 to 9.</param>
+    /// <param name="options">The options; null for the defaults.</param>
+    /// <param name="cancellationToken">Cancels the start and stops the nodes.</param>
     /// <exception cref="InvalidOperationException">A node ended; the message has its log.</exception>
     /// <exception cref="TimeoutException">A node was not ready in time; the message has the logs.</exception>
     public static async Task<TestCluster> StartAsync(
@@ -96,7 +96,7 @@ public sealed class TestCluster : IAsyncDisposable
     public RaftClusterClient CreateClient() => new([.. Endpoints]);
 
     /// <summary>Waits until a running node leads, and returns it.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="InvalidOperationException">No majority runs.</exception>
     public Task<TestClusterNode> GetLeaderAsync(CancellationToken cancellationToken = default) => UntilAsync(
         "No node leads",
@@ -113,7 +113,7 @@ public sealed class TestCluster : IAsyncDisposable
         cancellationToken);
 
     /// <summary>Kills the leader, and returns it. This does not wait for the next one.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<TestClusterNode> KillLeaderAsync(CancellationToken cancellationToken = default)
     {
         var leader = await GetLeaderAsync(cancellationToken).ConfigureAwait(false);
@@ -192,7 +192,7 @@ public sealed class TestCluster : IAsyncDisposable
             }
             catch (RaftClusterException)
             {
-                // It does not answer yet.
+                // The node is not responding yet.
             }
 
             await ThrowIfANodeEndedAsync().ConfigureAwait(false);

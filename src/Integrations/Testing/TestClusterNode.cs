@@ -35,7 +35,7 @@ public sealed class TestClusterNode
     /// <summary>Its name: <c>n1</c>, <c>n2</c> and so on.</summary>
     public string Id { get; }
 
-    /// <summary>Where clients reach it.</summary>
+    /// <summary>The node's HTTP endpoint.</summary>
     public Uri Endpoint { get; }
 
     /// <summary>Whether its process runs.</summary>
@@ -59,10 +59,10 @@ public sealed class TestClusterNode
     }
 
     /// <summary>
-    /// Kills it if it runs, and starts it again. This returns when the node is ready; while no majority runs, when it
-    /// answers.
+    /// Kills the node if it is running, and starts it again. Returns when it is ready or, if no majority is running,
+    /// when it responds.
     /// </summary>
-    /// <param name="cancellationToken">Gives up the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task RestartAsync(CancellationToken cancellationToken = default)
     {
         _cluster.ThrowIfDisposed();

@@ -9,7 +9,7 @@ public sealed record TestClusterOptions
     /// <summary>How long a start or an election may take. Default: 2 minutes.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromMinutes(2);
 
-    /// <summary>The first of two ports for each node, all in a row; null for free ones.</summary>
+    /// <summary>The first of a consecutive range with two ports per node; null picks free ports.</summary>
     public int? FirstPort { get; init; }
 
     /// <summary>The program or assembly of another node, such as an older release's; null for the package's.</summary>

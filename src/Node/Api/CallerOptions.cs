@@ -5,7 +5,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a caller asks of the cluster: consistency, durability, time limit, conditions, fences and idempotency key.</summary>
+/// <summary>
+/// The options that a caller specifies for a request, in any protocol: consistency, durability, timeout, conditions,
+/// fences and idempotency key.
+/// </summary>
 internal class CallerOptions
 {
     public const int LongestIdempotencyKey = 128;
@@ -17,46 +20,50 @@ internal class CallerOptions
 
     public TimeSpan MaxStaleness { get; set; }
 
-    /// <summary>Whether a node that can't become fresh in time may let the leader answer.</summary>
+    /// <summary>Whether a node that can't catch up in time may forward the read to the leader.</summary>
     public bool FallsBackToLeader { get; set; } = true;
 
     public Durability Durability { get; set; }
 
-    /// <summary>Whether another node forwarded this request: then this one must lead, or refuse.</summary>
+    /// <summary>Whether another node forwarded this request. If so, this node rejects it unless it leads.</summary>
     public bool IsForwarded { get; set; }
 
     public EntityTags? IfMatch { get; set; }
 
     public EntityTags? IfNoneMatch { get; set; }
 
-    /// <summary>The name under which a write's outcome is kept, so that the same write sent again is not done again; null for none.</summary>
+    /// <summary>
+    /// The key under which a write's outcome is stored, so that a retry is not applied again; null for none.
+    /// </summary>
     public string? IdempotencyKey { get; set; }
 
-    /// <summary>Whether a write may be sent again although nobody knows what became of it.</summary>
+    /// <summary>Whether a write may be retried although its outcome is unknown.</summary>
     public bool IsRepeatable => IdempotencyKey is not null;
 
     /// <summary>The locks that a writer says it holds.</summary>
     public ImmutableArray<Fence> Fences { get; set; } = [];
 
-    /// <summary>Whether a follower must not forward but name the leader.</summary>
+    /// <summary>Whether a follower must respond with the leader's name instead of forwarding.</summary>
     public bool NeverForward { get; set; }
 
-    /// <summary>What it asks of the copies of a table without a leader; null for nothing.</summary>
+    /// <summary>The options for the replicas of a table without a leader; null if none are specified.</summary>
     public CopyOptions? Copies { get; set; }
 
-    /// <summary>Which site is to answer for a row that one site alone writes; null when it does not say.</summary>
+    /// <summary>Which site should serve a row that has a home site; null if not specified.</summary>
     public SiteChoice? Site { get; set; }
 
-    /// <summary>The site that sent the request to the home of its rows; null for a client's own.</summary>
+    /// <summary>
+    /// The site that forwarded the request to the home of its rows; null if it comes directly from a client.
+    /// </summary>
     public SendingSite? From { get; set; }
 
-    /// <summary>Whether the caller itself states the consistency, which otherwise a table may decide.</summary>
+    /// <summary>Whether the caller specifies the consistency. Otherwise the table's default may apply.</summary>
     public virtual bool StatesConsistency => false;
 
-    /// <summary>Whether the caller itself states the durability, which otherwise a table may decide.</summary>
+    /// <summary>Whether the caller specifies the durability. Otherwise the table's default may apply.</summary>
     public virtual bool StatesDurability => false;
 
-    /// <summary>The name of the condition that is stated; null for none.</summary>
+    /// <summary>The name of the conditional header that is specified; null for none.</summary>
     public string? Condition => IfMatch is not null ? HeaderNames.IfMatch : IfNoneMatch is not null ? HeaderNames.IfNoneMatch : null;
 
     /// <summary>How long the node may wait.</summary>
@@ -70,10 +77,10 @@ internal class CallerOptions
         : IfNoneMatch is { } none ? none.IfNoneMatch()
         : Precondition.None;
 
-    /// <summary>Asks for the newest rows, whatever was stated.</summary>
+    /// <summary>Makes the read linearizable, whatever the caller specified.</summary>
     public void ReadNewest() => Consistency = ReadConsistency.Linearizable;
 
-    /// <summary>What is wrong with the name of a write; null when nothing is.</summary>
+    /// <summary>Validates an idempotency key. Returns an error message, or null if it is valid.</summary>
     public static string? CheckIdempotencyKey(string key) =>
         key.Length is >= 1 and <= LongestIdempotencyKey && !key.AsSpan().ContainsAnyExceptInRange(' ', '~')
             ? null

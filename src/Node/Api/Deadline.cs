@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// How long a request may still wait. Its token source is lent from a pool: a new one with a timer for each request
-/// is the largest single allocation of a small read.
+/// The time that a request may still wait, with a cancellation token for it. The token source comes from a pool,
+/// because a new one with a timer would be the largest single allocation of a small read.
 /// </summary>
 internal readonly struct Deadline : IDisposable
 {
@@ -20,7 +20,7 @@ internal readonly struct Deadline : IDisposable
     private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait) =>
         (_source, _time, _begun, _wait) = (source, time, time.GetTimestamp(), wait);
 
-    /// <summary>Starts to wait.</summary>
+    /// <summary>Starts a deadline that expires after <paramref name="wait"/>.</summary>
     public static Deadline Start(TimeSpan wait, TimeProvider time)
     {
         if (!ReferenceEquals(time, TimeProvider.System))
@@ -37,22 +37,26 @@ internal readonly struct Deadline : IDisposable
         return new Deadline(source, time, wait);
     }
 
-    /// <summary>Cancelled when the time is over.</summary>
+    /// <summary>Cancelled when the deadline expires.</summary>
     public CancellationToken Token => _source.Token;
 
-    /// <summary>Lets the time be over when something else is, until the result is disposed: before this is.</summary>
+    /// <summary>
+    /// Makes the deadline expire when <paramref name="other"/> is cancelled. Dispose the result before the deadline.
+    /// </summary>
     public CancellationTokenRegistration EndWith(CancellationToken other) =>
         other.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
 
-    /// <summary>Whether the time is over.</summary>
+    /// <summary>Whether the deadline has expired.</summary>
     public bool IsOver => _source.IsCancellationRequested;
 
-    /// <summary>What is left of the time; never negative.</summary>
+    /// <summary>The remaining time; never negative.</summary>
     public TimeSpan Left => _wait - _time.GetElapsedTime(_begun) is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
     /// <summary>
-    /// What the leader gets of it. It must give up first: its answer says what became of a write, ours could only say unknown.
-    /// In whole tenths of a second where it is long, so that requests which came together can share a limit there.
+    /// The timeout for a request that is forwarded to the leader. It is shorter than <see cref="Left"/>, so that the
+    /// leader times out first: its response gives the outcome of a write, while this node could only say unknown. A
+    /// long timeout is rounded down to tenths of a second, so that requests which arrived together can share a timer on
+    /// the leader.
     /// </summary>
     public TimeSpan LeftForLeader
     {
@@ -67,7 +71,7 @@ internal readonly struct Deadline : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        // Only a source whose timer is certainly stopped goes back: another's time must not run out by our clock.
+        // Reuse only a source whose timer has certainly stopped, or it could cancel the next request.
         if (ReferenceEquals(_time, TimeProvider.System) && _pool.Count < Kept && _source.TryReset())
         {
             _pool.Enqueue(_source);

@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Api;
 /// <param name="Weak">The revisions of the weak tags, which only a weak comparison sees.</param>
 internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong, ImmutableArray<long> Weak)
 {
-    /// <summary>What a caller is told when a list can't be read.</summary>
+    /// <summary>The expected form of a list, for error messages.</summary>
     public const string Form = "a list of entity tags in double quotes, or *";
 
     /// <summary>Reads a list.</summary>
@@ -74,11 +74,15 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
     /// <summary>Whether no row ever has one of these tags.</summary>
     public bool MatchNothing => !Any && Strong.IsEmpty && Weak.IsEmpty;
 
-    /// <summary>What <c>If-Match</c> asks: the strong comparison, so a weak tag never matches.</summary>
+    /// <summary>
+    /// The precondition of <c>If-Match</c>. It uses the strong comparison, so a weak tag never matches.
+    /// </summary>
     public Precondition IfMatch() =>
         Any ? Precondition.Exists : new Precondition(PreconditionKind.RevisionIn, Strong);
 
-    /// <summary>What <c>If-None-Match</c> asks: the weak comparison, so a weak tag matches like a strong one.</summary>
+    /// <summary>
+    /// The precondition of <c>If-None-Match</c>. It uses the weak comparison, so a weak tag matches like a strong one.
+    /// </summary>
     public Precondition IfNoneMatch()
     {
         var revisions = Weak.IsEmpty ? Strong : Strong.AddRange(Weak);
@@ -87,7 +91,7 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
             : new Precondition(PreconditionKind.RevisionNotIn, revisions);
     }
 
-    /// <summary>Only the one way to write a revision counts: "042" is another tag than "42".</summary>
+    /// <summary>Accepts only the canonical form of a revision: "042" is a different tag from "42".</summary>
     private static bool TryParseRevision(ReadOnlySpan<char> text, out long revision) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out revision)
         && revision > 0

@@ -1,7 +1,9 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>What the rows of this node say about a write.</summary>
-/// <param name="Plan">What it would propose.</param>
-/// <param name="Full">Why the node can't take that; null when it can.</param>
-/// <param name="IsLarge">Whether it removes so many keys that it must not share a log entry with its like.</param>
+/// <summary>The result of checking a write against this node's rows, before it is proposed.</summary>
+/// <param name="Plan">What the write would propose.</param>
+/// <param name="Full">The error if the node has no capacity for it; otherwise null.</param>
+/// <param name="IsLarge">
+/// Whether it removes so many keys that it must not share a log entry with other large removals.
+/// </param>
 internal readonly record struct Examined(Plan Plan, Problem? Full, bool IsLarge);

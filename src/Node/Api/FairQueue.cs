@@ -1,11 +1,12 @@
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Admits work while its cost fits, and shares the turns between lanes by their costs (start-time fair queuing). So a
-/// lane that asks for little passes the backlog of others, and no lane starves. Work that exceeds the capacity goes alone.
+/// Limits the total cost of running work, and shares the capacity fairly between lanes (start-time fair queuing). A
+/// lane that requests little overtakes the backlog of others, and no lane starves. Work that exceeds the capacity runs
+/// alone.
 /// </summary>
-/// <typeparam name="TLane">Names who shares a lane, in which the first comes first.</typeparam>
-/// <param name="capacity">The cost of all that is admitted at once.</param>
+/// <typeparam name="TLane">The key of a lane. Each lane is first in, first out.</typeparam>
+/// <param name="capacity">The maximum total cost that is admitted at once.</param>
 internal sealed class FairQueue<TLane>(long capacity)
     where TLane : notnull
 {
@@ -15,7 +16,7 @@ internal sealed class FairQueue<TLane>(long capacity)
     private long _virtualTime;
     private long _arrivals;
 
-    /// <summary>How many wait for a turn.</summary>
+    /// <summary>The number of waiting callers.</summary>
     public int Waiting
     {
         get
@@ -27,7 +28,7 @@ internal sealed class FairQueue<TLane>(long capacity)
         }
     }
 
-    /// <summary>Waits for a turn, which <see cref="Leave"/> must end.</summary>
+    /// <summary>Waits to be admitted. After that the caller must call <see cref="Leave"/>.</summary>
     /// <returns>False when the wait was cancelled first.</returns>
     public async ValueTask<bool> EnterAsync(TLane name, long cost, CancellationToken cancellation)
     {
@@ -61,7 +62,7 @@ internal sealed class FairQueue<TLane>(long capacity)
             ? new Permit(this, cost)
             : throw new OperationCanceledException(cancellation);
 
-    /// <summary>Ends a turn.</summary>
+    /// <summary>Releases the capacity of finished work.</summary>
     public void Leave(long cost)
     {
         lock (_gate)
@@ -102,11 +103,13 @@ internal sealed class FairQueue<TLane>(long capacity)
             waiter.SetResult(true);
         }
 
-        // Nobody waits, so nobody is owed a turn.
+        // Nothing is waiting, so the lanes' past usage no longer matters.
         _lanes.Clear();
     }
 
-    /// <summary>The lane that has had the least. Of equal ones it is the latest to ask, which has no backlog.</summary>
+    /// <summary>
+    /// The waiting lane with the earliest virtual start time. A tie goes to the latest arrival, which has no backlog.
+    /// </summary>
     private Lane? FindNext()
     {
         Lane? next = null;
@@ -135,7 +138,7 @@ internal sealed class FairQueue<TLane>(long capacity)
     {
         public LinkedList<Waiter> Waiters { get; } = [];
 
-        /// <summary>The virtual time at which its next turn is due.</summary>
+        /// <summary>The virtual time at which its next waiter is due.</summary>
         public long Start { get; set; }
 
         public bool IsBefore(Lane other) => Start == other.Start

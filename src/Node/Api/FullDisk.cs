@@ -2,8 +2,8 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A disk that is low, as a problem names it.</summary>
-/// <param name="Node">Whose it is.</param>
+/// <summary>A disk that is low on free space, as it is listed in an error response.</summary>
+/// <param name="Node">The node that has the disk.</param>
 /// <param name="Folder">The node's data folder; null when this node does not know it.</param>
 /// <param name="Free">Its free bytes.</param>
 /// <param name="Needed">How many are needed for a write that grows; null when this node does not know.</param>

@@ -2,21 +2,23 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A read that is answered once the read gate has opened.</summary>
+/// <summary>
+/// A read that runs after the read gate has opened, that is, once the local rows are as fresh as the caller requires.
+/// </summary>
 internal abstract class GatedRead : RowsQuery, IAuthorizable
 {
     /// <inheritdoc/>
     /// <remarks>A kind of request that does not name its keys is for administrators alone.</remarks>
     public virtual Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Admin);
 
-    /// <summary>The request's body, for a request that must go on to the leader.</summary>
+    /// <summary>The request's body, in case it must be forwarded to the leader.</summary>
     public virtual ReadOnlyMemory<byte> Body => default;
 
-    /// <summary>Answers from a view that was taken after the gate opened, and disposes it.</summary>
+    /// <summary>Responds from a view that was taken after the gate opened, and disposes the view.</summary>
     public abstract ValueTask AnswerAsync(RequestContext request, IRowReader view);
 }
 
-/// <summary>A read whose whole result comes from one look at a view.</summary>
+/// <summary>A read that builds its complete result from a view at once, without streaming.</summary>
 internal abstract class Lookup : GatedRead
 {
     /// <inheritdoc/>
@@ -28,6 +30,6 @@ internal abstract class Lookup : GatedRead
         }
     }
 
-    /// <summary>Reads the result as of a revision. It keeps nothing of the view.</summary>
+    /// <summary>Reads the result as of a revision. The result must not refer to the view.</summary>
     protected abstract Result Find(RequestContext request, IRowReader view, long revision);
 }

@@ -43,15 +43,19 @@ internal static class HeaderNames
     public const string Ttl = "Raft-Ttl";
     public const string Version = "Raft-Version";
 
-    /// <summary>Between nodes: the node that forwarded a request. Who receives it must lead, or refuse.</summary>
+    /// <summary>Between nodes: the node that forwarded a request. The receiver rejects it unless it leads.</summary>
     public const string ForwardedBy = "Raft-Forwarded-By";
 
     /// <summary>Between sites: the site that sends a request to the home of its rows.</summary>
     public const string FromSite = "Raft-From-Site";
 
-    /// <summary>Between nodes: the name of the token that the client's certificate stands for, which only the first node sees.</summary>
+    /// <summary>
+    /// Between nodes: the name of the token that the client's certificate maps to, which only the first node sees.
+    /// </summary>
     public const string Caller = "Raft-Caller";
 
-    /// <summary>Between nodes: a forwarded request was refused because this node does not lead; nothing was done.</summary>
+    /// <summary>
+    /// Between nodes: a forwarded request was rejected because this node does not lead; nothing was done.
+    /// </summary>
     public const string ForwardRefused = "Raft-Forward-Refused";
 }

@@ -5,12 +5,16 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Whether a node takes very long keys. RocksDB keeps the first key, the last key and the index of each file in memory,
-/// so such keys take about their own length there. Their removal can't be refused, and takes several times that.
+/// Limits the memory that very long keys use on a node. RocksDB keeps the first key, the last key and the index of each
+/// file in memory, so such a key costs about its own length there. Removing such keys can't be rejected, and needs
+/// several times as much.
 /// </summary>
 internal sealed class LongKeys
 {
-    /// <summary>A measurement copies those keys. So it serves for this part of the budget, or for a second.</summary>
+    /// <summary>
+    /// A measurement copies those keys, so it is reused for a second, or until new keys add up to the budget divided by
+    /// this number.
+    /// </summary>
     private const int Measurements = 16;
 
     private static readonly TimeSpan _fresh = TimeSpan.FromSeconds(1);
@@ -20,13 +24,13 @@ internal sealed class LongKeys
     private long _measuredAt;
     private long _taken = long.MaxValue / 2;
 
-    /// <summary>The memory for the keys of the store's files.</summary>
+    /// <summary>The memory budget for the keys of the store's files.</summary>
     public long Most { get; set; } = MemoryPlan.OfProcess.FileIndexes;
 
-    /// <summary>Refuses a write of very long keys while the files' keys take all of their memory.</summary>
+    /// <summary>Rejects a write of very long keys while the files' keys exceed their budget.</summary>
     /// <param name="node">This node.</param>
     /// <param name="bytes">The bytes of the write's long keys.</param>
-    /// <returns>Null when it is taken.</returns>
+    /// <returns>Null if the write is accepted.</returns>
     public Problem? Refuse(NodeServices node, long bytes)
     {
         if (bytes == 0)

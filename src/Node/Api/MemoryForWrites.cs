@@ -9,41 +9,44 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Whether a node takes a write, as far as memory goes. The store keeps the values of a large entry in files, but the
-/// keys of one revision must fit into memory, and an entry that does not fit would end every node.
+/// Rejects writes that would need more memory than a node has: very large removals, very long keys, and too many leases
+/// or guards. The store keeps the values of a large entry in files, but the keys of one revision must fit into memory,
+/// and an entry that does not fit would crash every node.
 /// </summary>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class MemoryForWrites
 #pragma warning restore CA1001
 {
-    // A removal is large when it takes more than this part of the budget. So a batch of small ones fits into it.
+    // A removal is large when it needs more than the budget divided by this number. So a full batch of small ones fits.
     private const int SmallRemovals = BatchWrite.MaximumItems;
 
-    // What the leader's book of leases holds for each.
+    // The memory that the leader needs to track one lease.
     private const int BytesOfLease = 128;
 
     private readonly SemaphoreSlim _turn = new(1);
     private readonly LeaseMemory _leases = new();
 
-    /// <summary>The memory for the keys of one revision.</summary>
+    /// <summary>The memory budget for the keys of one revision.</summary>
     public long Most { get; set; } = LargeLeases.DefaultBudget;
 
-    /// <summary>The memory for very long keys.</summary>
+    /// <summary>The limit on memory for very long keys.</summary>
     public LongKeys LongKeys { get; } = new();
 
-    /// <summary>The memory for the guards of all locks.</summary>
+    /// <summary>The memory budget for the guards of all locks.</summary>
     public long MostForGuards { get; set; } = MemoryPlan.OfProcess.Guards;
 
     /// <summary>How many leases fit into the memory that a leader has for them.</summary>
     public long MostLeases { get; set; } = MemoryPlan.OfProcess.Leases / BytesOfLease;
 
     /// <summary>
-    /// Refuses a new lease while the others fill their memory. A lease does not name its token, so the last quarter is
-    /// kept for the tokens that have no limits.
+    /// Rejects a new lease while the existing ones fill their budget. A lease does not name its token, so the last
+    /// quarter is reserved for tokens without limits.
     /// </summary>
     /// <param name="request">The request.</param>
-    /// <param name="lockName">The lock that it is for, if any. One that exists can still be renewed and taken.</param>
-    /// <returns>Null when the request is taken.</returns>
+    /// <param name="lockName">
+    /// The lock that the lease is for, if any. An existing lock can still be renewed and acquired.
+    /// </param>
+    /// <returns>Null if the request is accepted.</returns>
     public Problem? RefuseLease(RequestContext request, string? lockName = null)
     {
         var most = request.Caller is { IsLimited: true } ? MostLeases - (MostLeases / 4) : MostLeases;
@@ -61,15 +64,17 @@ internal sealed class MemoryForWrites
             + "end leases that are not needed, let rows with a ttl expire, or give the nodes more memory");
     }
 
-    /// <summary>A transaction that a follower may propose by itself; empty if the leader must judge it.</summary>
+    /// <summary>
+    /// Returns the transaction if a follower may forward it as it is; empty if the leader must check its memory needs.
+    /// </summary>
     public ReadOnlyMemory<byte> UnlessLimited(RequestContext request, ReadOnlyMemory<byte> transaction) =>
         transaction.IsEmpty || Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0
         || RefuseTtl(request, transaction.Span) is not null
             ? default
             : transaction;
 
-    /// <summary>Refuses new guards while those of all locks fill the memory that every node has for them.</summary>
-    /// <returns>Null when the request is taken.</returns>
+    /// <summary>Rejects new guards while those of all locks fill the memory that every node has for them.</summary>
+    /// <returns>Null if the request is accepted.</returns>
     public Problem? RefuseGuards(IStateMachine store, Operation.AcquireLock acquire)
     {
         if (acquire.Guards.IsEmpty || store.MemoryOfGuards < MostForGuards)
@@ -92,13 +97,13 @@ internal sealed class MemoryForWrites
     }
 
     /// <summary>
-    /// Refuses a write that removes too many keys in one revision, now or at the end of a lease, and a write of very
-    /// long keys or of rows with a time to live that have no room.
+    /// Rejects a write that removes too many keys in one revision, now or at the end of a lease. It also rejects very
+    /// long keys and rows with a time to live when their budgets are full.
     /// </summary>
     /// <param name="request">The request.</param>
-    /// <param name="transaction">What the write is to propose, not framed.</param>
+    /// <param name="transaction">The transaction to propose, without its idempotency key and fences.</param>
     /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease.</param>
-    /// <returns>Null when it is taken.</returns>
+    /// <returns>Null if the write is accepted.</returns>
     public Problem? Refuse(RequestContext request, ReadOnlySpan<byte> transaction, bool mayRemove)
     {
         var node = request.Node;
@@ -111,7 +116,9 @@ internal sealed class MemoryForWrites
                 + "nothing was done: delete a smaller range at a time, or put further rows on another lease");
     }
 
-    /// <summary>Does as <see cref="Refuse"/> and <see cref="IsLarge"/> for a write that may remove many rows.</summary>
+    /// <summary>
+    /// Combines <see cref="Refuse"/> and <see cref="IsLarge"/> for a write that may remove many rows.
+    /// </summary>
     public Examined ExamineRemoval(RequestContext request, Plan plan)
     {
         var full = Refuse(request, plan.Transaction.Span, mayRemove: true);
@@ -119,19 +126,17 @@ internal sealed class MemoryForWrites
     }
 
     /// <summary>
-    /// Whether a write removes so many keys that it must not share a log entry with others of its kind.
+    /// Whether a write removes so many keys that it must not share a log entry with other large removals.
     /// </summary>
     public bool IsLarge(IStateMachine store, ReadOnlySpan<byte> transaction) =>
         Growth.RemovesMoreThan(transaction, store, Most / SmallRemovals);
 
-    /// <summary>
-    /// Proposes a large removal after the one before it, since all keys of one entry are in memory together.
-    /// </summary>
+    /// <summary>Proposes large removals one at a time, because all keys of one entry are in memory together.</summary>
     /// <param name="node">This node, which leads.</param>
-    /// <param name="transaction">The removal, not framed.</param>
-    /// <param name="key">The name under which its outcome is kept; null for none.</param>
+    /// <param name="transaction">The removal, without its idempotency key and fences.</param>
+    /// <param name="key">The idempotency key; null for none.</param>
     /// <param name="options">Its fences and durability.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<Proposal> ProposeInTurnAsync(
         NodeServices node, ReadOnlyMemory<byte> transaction, IdempotencyOptions? key, CallerOptions options,
         CancellationToken cancellation)
@@ -165,14 +170,14 @@ internal sealed class MemoryForWrites
 
     private Problem? RefuseTtl(RequestContext request, ReadOnlySpan<byte> transaction)
     {
-        // The cheap questions come first, since every write passes here.
+        // The cheap checks come first, because every write passes here.
         if (Growth.IsPlain(transaction) || RefuseLease(request) is not { } full)
         {
             return null;
         }
 
-        // A client that lives by writing its row again must go on. That ends the row's lease, unless other rows are on
-        // it too: so it has a limit of its own.
+        // A client that keeps its row alive by rewriting it must still be able to. The rewrite ends the row's old lease
+        // only if no other rows are on it, so it has a higher limit of its own.
         using var rows = request.Node.Store.Read();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MostLeases + (MostLeases / 4);
         return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : full;

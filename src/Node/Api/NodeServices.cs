@@ -17,7 +17,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The parts of a node that requests use, whatever protocol they came by.</summary>
+/// <summary>The services of a node that request handlers use, in any protocol.</summary>
 internal class NodeServices
 {
     private readonly List<object> _featureServices = [];
@@ -31,7 +31,7 @@ internal class NodeServices
 
     public required History History { get; init; }
 
-    /// <summary>What session tokens and page tokens name.</summary>
+    /// <summary>Identifies this cluster's history in session tokens and page tokens.</summary>
     public required SessionHistory SessionHistory { get; init; }
 
     public required IConsensus Consensus { get; init; }
@@ -43,7 +43,7 @@ internal class NodeServices
 
     public required Freshness Freshness { get; init; }
 
-    /// <summary>Where reads go on that take long.</summary>
+    /// <summary>Runs the reads that take long.</summary>
     public required LongReads LongReads { get; init; }
 
     public required ReadGate Gate { get; init; }
@@ -58,26 +58,26 @@ internal class NodeServices
 
     public required LockQueue LockQueue { get; init; }
 
-    /// <summary>Takes those out of the queues who give up waiting.</summary>
+    /// <summary>Removes waiters from the queues of locks when they stop waiting.</summary>
     public required LockExits LockExits { get; init; }
 
     public required LockVisits LockVisits { get; init; }
 
     public required Definitions Definitions { get; init; }
 
-    /// <summary>The room on this node's disk; null when it is not watched.</summary>
+    /// <summary>The free space on this node's disk; null when it is not monitored.</summary>
     public NodeSpace? Space { get; init; }
 
-    /// <summary>Where what administrators ask for is written; null for nowhere.</summary>
+    /// <summary>The log of administrators' requests; null if there is none.</summary>
     public AuditLog? Audit { get; init; }
 
-    /// <summary>Tells who asks; null when nobody needs a token.</summary>
+    /// <summary>Identifies callers; null when no tokens are required.</summary>
     public Authenticator? Authenticator { get; init; }
 
     /// <summary>Serves tables without a leader; null where there can be none.</summary>
     public LeaderlessNode? Leaderless { get; init; }
 
-    /// <summary>What the node measures of itself.</summary>
+    /// <summary>The node's measurements of itself.</summary>
     public required NodeDiagnosis Diagnosis { get; init; }
 
     public MemberSurvey Survey { get; } = new();
@@ -88,10 +88,12 @@ internal class NodeServices
 
     public WriteTurns WriteTurns { get; } = new();
 
-    /// <summary>The same for tables without a leader, whose writes must not wait behind those that need one.</summary>
+    /// <summary>
+    /// A separate throttle for tables without a leader, whose writes must not wait behind those that need one.
+    /// </summary>
     public WriteTurns LeaderlessTurns { get; } = new() { MayWaitForReplicas = true };
 
-    /// <summary>The metrics are collected for one request at a time, and the tokens take turns.</summary>
+    /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
     public FairQueue<string> ScrapeTurns { get; } = new(capacity: 1);
 
     public LeaseScopes LeaseScopes { get; } = new();

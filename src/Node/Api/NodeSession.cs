@@ -5,19 +5,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// One session for all clients of a protocol that has no session tokens. A follower answers a write before it applies
-/// it, and such clients still expect that write in their next local read at the same node.
+/// One session for all clients of a protocol that has no session tokens. A follower may acknowledge a write before it
+/// has applied it, and such clients still expect to see that write in their next local read at the same node.
 /// </summary>
 /// <param name="node">This node.</param>
 internal sealed class NodeSession(NodeServices node)
 {
-    /// <summary>A node that is cut off answers from its own copy after this time.</summary>
+    /// <summary>After this time, a node that is cut off responds from its local rows.</summary>
     private static readonly TimeSpan _catchUp = TimeSpan.FromSeconds(1);
 
     /// <summary>The newest revision that this node acknowledged to a writer.</summary>
     private long _acknowledged;
 
-    /// <summary>Notes a revision that a client is told.</summary>
+    /// <summary>Records a revision that is acknowledged to a client.</summary>
     public void Acknowledge(long revision)
     {
         for (var known = Volatile.Read(ref _acknowledged); known < revision;)
@@ -41,7 +41,7 @@ internal sealed class NodeSession(NodeServices node)
         _ = Interlocked.CompareExchange(ref _acknowledged, 0, acknowledged);
     }
 
-    /// <summary>Waits until this node has all that any node acknowledged before.</summary>
+    /// <summary>Waits until this node has every write that any node has acknowledged so far.</summary>
     public ValueTask<Passage> ConfirmAsync(Deadline deadline) =>
         node.Consensus.Leadership.IsRebuilding ? new(Passage.NotCaughtUp) : node.Gate.ConfirmAsync(deadline.Token);
 
@@ -49,7 +49,7 @@ internal sealed class NodeSession(NodeServices node)
     public async ValueTask<bool> WaitForAsync(long revision, CancellationToken cancellation) =>
         await node.Gate.WaitForRevisionAsync(revision, cancellation) == Passage.Open;
 
-    /// <summary>Takes a view, which is as fresh as the wait before it made this node.</summary>
+    /// <summary>Takes a view of the local rows. Call one of the waiting methods first to make it fresh.</summary>
     public IRowReader Read() => node.Store.Read();
 
     /// <summary>Waits for a leader until this node has been without one for as long as an election may take.</summary>
@@ -76,11 +76,12 @@ internal sealed class NodeSession(NodeServices node)
     }
 
     /// <summary>
-    /// Has the leader tell a lease's time, as <see cref="Result.LeaseKept"/>. The caller checks the token.
+    /// Gets a lease's remaining time from the leader, and responds with <see cref="Result.LeaseKept"/>. The caller
+    /// checks the token.
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="id">The lease.</param>
-    /// <param name="renews">Whether the lease gets its full time first.</param>
+    /// <param name="renews">Whether the lease is renewed first.</param>
     public ValueTask TellLeaseAsync(RequestContext request, long id, bool renews) => LeaderPath.RunAsync(
         request,
         async (_, limit) =>

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads whole numbers: digits alone, without a sign, spaces or separators.</summary>
+/// <summary>Parses non-negative integers: digits only, without a sign, spaces or separators.</summary>
 internal static class Numbers
 {
     /// <returns>Null when it is no number, or out of bounds.</returns>

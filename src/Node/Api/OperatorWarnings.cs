@@ -1,9 +1,11 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>What the leader logs of a request whose effect an operator must know, whoever has sent it.</summary>
+/// <summary>Warnings that the leader logs about requests whose effects an operator must know of.</summary>
 internal static partial class OperatorWarnings
 {
-    /// <summary>A warning of a definition. Older clients do not show the response's.</summary>
+    /// <summary>
+    /// Logs the warning about a table's definition, because older clients do not display the one in the response.
+    /// </summary>
     [LoggerMessage(34, LogLevel.Warning, "the table {Table} was defined: {Warning}")]
     public static partial void Defined(ILogger logger, string table, string warning);
 

@@ -5,7 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A proposal that the node makes for itself. It has no caller, and no request that the leader could be sent.
+/// The context for a write that the node proposes by itself. It has no caller, and no request that could be forwarded
+/// to the leader.
 /// </summary>
 /// <param name="node">This node.</param>
 internal sealed class OwnRequest(NodeServices node) : RequestContext
@@ -25,7 +26,7 @@ internal sealed class OwnRequest(NodeServices node) : RequestContext
     /// <inheritdoc/>
     public override ValueTask AnswerAsync(Result result) => default;
 
-    /// <summary>Gives up: the leader takes no proposals just now.</summary>
+    /// <summary>Reports an unknown outcome, because there is no request to forward.</summary>
     public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
         new(Forwarded.Unknown);
 

@@ -6,13 +6,13 @@ internal enum ProblemCode
     /// <summary>The request can't be understood; the field is named.</summary>
     Malformed,
 
-    /// <summary>The request shows no token, or none that holds.</summary>
+    /// <summary>The request has no valid token.</summary>
     Unauthenticated,
 
     /// <summary>The request's token may not do that, or not with those rows.</summary>
     Forbidden,
 
-    /// <summary>A web page of another site asks a node that asks nobody for a token.</summary>
+    /// <summary>A web page from another origin sent a request to a node that requires no tokens.</summary>
     ForeignOrigin,
 
     /// <summary>The row does not exist.</summary>
@@ -36,16 +36,16 @@ internal enum ProblemCode
     /// <summary>If-Match or If-None-Match does not hold.</summary>
     PreconditionFailed,
 
-    /// <summary>Who leads, or may lead, can't be changed so now.</summary>
+    /// <summary>The leader can't be changed, or the node drained, at the moment.</summary>
     LeaderNotChanged,
 
-    /// <summary>The state of things is against it: the change can't be made to what is there.</summary>
+    /// <summary>The change conflicts with the current state.</summary>
     Conflict,
 
-    /// <summary>A table can't be defined so, for what it is already.</summary>
+    /// <summary>The definition conflicts with the existing table.</summary>
     TableConflict,
 
-    /// <summary>A lock that the write named, or that guards what it wrote, is not held with the fence it came with.</summary>
+    /// <summary>A lock that the write names, or that guards its rows, is not held with the write's fence.</summary>
     Fenced,
 
     /// <summary>The lease does not exist, or no longer.</summary>
@@ -54,34 +54,37 @@ internal enum ProblemCode
     /// <summary>The lease has as many rows as it may.</summary>
     LeaseFull,
 
-    /// <summary>Another holds the lock.</summary>
+    /// <summary>Another owner holds the lock.</summary>
     Held,
 
-    /// <summary>The value, the request or the answer is too long.</summary>
+    /// <summary>The value, the request or the response is too long.</summary>
     TooLarge,
 
-    /// <summary>The body is of a media type that the resource does not take.</summary>
+    /// <summary>The body is of a media type that the resource does not accept.</summary>
     UnsupportedMediaType,
 
     /// <summary>Another request was sent under the same idempotency key.</summary>
     IdempotencyKeyReused,
 
-    /// <summary>A feature of the contract that this version does not have.</summary>
+    /// <summary>A feature of the API that this version does not support.</summary>
     NotSupported,
 
-    /// <summary>Too much waits already.</summary>
+    /// <summary>Too much work is already waiting.</summary>
     Overloaded,
 
-    /// <summary>The disk of the leader, or of too many voters, has less room than its reserve: what makes room goes on.</summary>
+    /// <summary>
+    /// The disk of the leader, or of too many voters, has less free space than its reserve. Writes that free space are
+    /// still accepted.
+    /// </summary>
     DiskFull,
 
     /// <summary>The table would hold more than its definition allows.</summary>
     QuotaExceeded,
 
-    /// <summary>Nobody leads, or nobody can be proved to.</summary>
+    /// <summary>There is no leader, or none can be confirmed.</summary>
     NoLeader,
 
-    /// <summary>This copy is not fresh enough and did not become so in time.</summary>
+    /// <summary>This node's replica did not become fresh enough in time.</summary>
     NotCaughtUp,
 
     /// <summary>The write was not confirmed in time: it may be applied, now or later, or never.</summary>
@@ -90,19 +93,19 @@ internal enum ProblemCode
     /// <summary>The write is committed and applied, but not yet on every voter's disk.</summary>
     DurabilityTimeout,
 
-    /// <summary>Fewer copies of a table without a leader can be reached than the request needs.</summary>
+    /// <summary>Fewer replicas of a table without a leader are reachable than the request needs.</summary>
     TooFewCopies,
 
-    /// <summary>The write is on fewer disks than asked for: it may appear now, later or never.</summary>
+    /// <summary>The write is on fewer disks than requested: it may appear now, later or never.</summary>
     CopiesTimeout,
 
     /// <summary>The row has several versions, and the write does not say which it replaces.</summary>
     ConflictOpen,
 
-    /// <summary>Another cluster alone writes the row, and can't be asked.</summary>
+    /// <summary>Only another cluster may write the row, and the request can't be forwarded there.</summary>
     NotHome,
 
-    /// <summary>The row has as many versions side by side as it may.</summary>
+    /// <summary>The row has the maximum number of concurrent versions.</summary>
     TooManyVersions,
 
     /// <summary>An upload is neither its device's next one nor its last.</summary>
@@ -126,20 +129,20 @@ internal enum ProblemCode
     /// <summary>An earlier change of the membership is not committed yet.</summary>
     ChangeInProgress,
 
-    /// <summary>After the change too few voters would be well for anything to be committed.</summary>
+    /// <summary>After the change, too few voters would be healthy to commit anything.</summary>
     WouldLoseQuorum,
 
-    /// <summary>The learner lacks too much to be given a vote.</summary>
+    /// <summary>The learner is too far behind to be given a vote.</summary>
     LearnerBehind,
 
     /// <summary>No more members fit.</summary>
     TooManyMembers,
 
-    /// <summary>The code is broken.</summary>
+    /// <summary>A bug in the node.</summary>
     Internal,
 }
 
-/// <summary>What became of the change that a request asked for.</summary>
+/// <summary>Whether the change that a failed request asked for was applied.</summary>
 internal enum ProblemOutcome
 {
     NotApplied,
@@ -147,16 +150,16 @@ internal enum ProblemOutcome
     Unknown,
 }
 
-/// <summary>A refusal, as one handler says it.</summary>
+/// <summary>An error response, in any protocol.</summary>
 /// <param name="Code">The kind.</param>
 /// <param name="Detail">What is wrong this time, in a sentence.</param>
 /// <param name="Field">The header, parameter or part that is wrong; null when it is none.</param>
 internal sealed record Problem(ProblemCode Code, string Detail, string? Field = null)
 {
-    /// <summary>What became of the change.</summary>
+    /// <summary>Whether the change was applied.</summary>
     public ProblemOutcome Outcome { get; init; } = ProblemOutcome.NotApplied;
 
-    /// <summary>Its status; null for that of its code.</summary>
+    /// <summary>The HTTP status; null for the default of its code.</summary>
     public int? Status { get; init; }
 
     /// <summary>Whether the same request may be sent again and may then succeed.</summary>
@@ -186,7 +189,7 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
     /// <summary>The verbs that a 405 names; null otherwise.</summary>
     public string? Allow { get; init; }
 
-    /// <summary>The revision the answer stands for; null for the node's own.</summary>
+    /// <summary>The revision that the response reports; null for the node's current one.</summary>
     public long? Revision { get; init; }
 
     public static Problem Malformed(string field, string detail) => new(ProblemCode.Malformed, detail, field);

@@ -5,28 +5,33 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What became of a write on a node that leads.</summary>
-/// <param name="Proposal">What agreement said; null when it was not asked, or had nothing to say.</param>
-/// <param name="Refusal">Why nothing was proposed; null when something was.</param>
+/// <summary>The result of running a write on the leader: either a proposal or a rejection.</summary>
+/// <param name="Proposal">The result of the proposal; null if the write was rejected.</param>
+/// <param name="Refusal">Why the write was rejected; null if there is a proposal.</param>
 internal readonly record struct Decision(Proposal? Proposal, Problem? Refusal);
 
-/// <summary>How the leader proposes a write: with its idempotency key and fences, and again when its tables have changed.</summary>
+/// <summary>
+/// Proposes a write on the leader. It prepares the transaction from the local rows, checks memory and disk space, adds
+/// the idempotency key and fences, and prepares it again if a table's definition changed meanwhile. Before it rejects a
+/// write because of the local rows, it makes sure that they are up to date.
+/// </summary>
 internal static class Proposals
 {
     /// <summary>
-    /// Requires a definition that no table ever has, so it does nothing and is not kept, unless the request's key is
-    /// known: then it has the outcome that was kept.
+    /// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it does
+    /// nothing and stores no outcome. If the key is known, it returns the stored outcome instead.
     /// </summary>
     private static readonly byte[] _question = EntryCodec.EncodeTransaction(new Transaction(
         [new TableRequirement(SystemTables.Tables, long.MaxValue)], [], [], []));
 
     /// <summary>Proposes a change.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="change">What it wants changed.</param>
-    /// <param name="key">The name under which its outcome is kept; null for none.</param>
+    /// <param name="change">The change to propose.</param>
+    /// <param name="key">The idempotency key; null for none.</param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="held">
-    /// Whether the proposal, if this comes to it before it first waits, may wait for <see cref="IProposer.ProposeHeld"/>.
+    /// Whether the proposal may be deferred until <see cref="IProposer.ProposeHeld"/> is called. This applies only if
+    /// the method proposes before it first waits.
     /// </param>
     public static async ValueTask<Decision> DecideAsync(
         RequestContext request, Change change, IdempotencyOptions? key, Deadline deadline, bool held = false)
@@ -45,12 +50,13 @@ internal static class Proposals
                 }
             }
 
-            // Held items of a batch keep their order, so none of them waits for a turn.
+            // Deferred items of a batch must keep their order, so they are examined without waiting.
             var (plan, full, isLarge) = change.RemovesMany && !held
                 ? await ExamineRemovalAsync(request, change, deadline)
                 : Examine(request, change, held);
             if (full is null && plan.Refusal is { } refusal)
             {
+                // The rejection may come from stale rows. Catch up once, and prepare again.
                 if (isCurrent)
                 {
                     return new Decision(null, refusal);
@@ -73,7 +79,7 @@ internal static class Proposals
 
             if (full is not null)
             {
-                // What was done under its key before is still told.
+                // A retry still gets the outcome that is stored under its key.
                 return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
             }
 
@@ -108,17 +114,20 @@ internal static class Proposals
         }
     }
 
-    /// <summary>The name under which an outcome is kept; null when it is not.</summary>
+    /// <summary>The key and limits with which a request's outcome is stored; null when it is not stored.</summary>
     public static IdempotencyOptions? KeyOf(RequestContext request, string key, Hash128 hash) =>
         (request.Caller is { } caller ? caller.NameOutcome(key) : key) is { } name
             ? new(name, hash, (long)request.Node.Options.IdempotencyKeep.TotalMilliseconds, request.Node.Options.IdempotencyKeys)
             : null;
 
     /// <summary>
-    /// Makes sure that this node's rows are no older than the request: a leader that is new may lack what was acknowledged
-    /// by the last one, and must refuse nothing for that reason.
+    /// Makes sure that this node's rows are no older than the request. A new leader may not have applied what the
+    /// previous one acknowledged, and must not reject a write for that reason.
     /// </summary>
-    /// <returns>The end of the matter; null when the rows are now as new as the request.</returns>
+    /// <returns>
+    /// The final decision, such as a stored outcome; null when the rows are now up to date and the write should
+    /// continue.
+    /// </returns>
     public static async ValueTask<Decision?> CatchUpAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
@@ -160,7 +169,7 @@ internal static class Proposals
             plan, full, full is null && !held && change.RemovesMany && memory.IsLarge(node.Store, transaction));
     }
 
-    /// <summary>A batch has taken one turn for all its items.</summary>
+    /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>
     private static ValueTask<Proposal> ProposeAsync(
         RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool held, Deadline deadline) =>
         change is BatchItem
@@ -170,7 +179,7 @@ internal static class Proposals
     private static bool IsTableChanged(Proposal proposal) =>
         proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };
 
-    /// <summary>A transaction with what stands around it, where anything does.</summary>
+    /// <summary>Wraps a transaction with the idempotency key and the fences, if there are any.</summary>
     public static ReadOnlyMemory<byte> Frame(
         IdempotencyOptions? key, CallerOptions options, ReadOnlyMemory<byte> transaction) =>
         key is null && options.Fences.IsEmpty ? transaction : EncodeFramed(key, options.Fences, transaction.Span);

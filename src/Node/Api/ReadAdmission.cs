@@ -4,11 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Holds a read until this copy is as fresh as its caller asks.</summary>
+/// <summary>
+/// Holds a read until this node's replica is as fresh as the caller requires, and records the metrics for it.
+/// </summary>
 internal static class ReadAdmission
 {
-    /// <summary>Lets a read pass that need not wait for anything.</summary>
-    /// <returns>Whether it passed.</returns>
+    /// <summary>Admits a read immediately if it has nothing to wait for.</summary>
+    /// <returns>Whether it was admitted.</returns>
     public static bool TryAtOnce(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
@@ -37,7 +39,8 @@ internal static class ReadAdmission
         using var span = NodeTrace.Begin(Spans.ReadGate);
         var begun = node.Time.GetTimestamp();
         var passage = await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token);
-        // After a linearizable gate a revision that is not here has not happened; otherwise it may be on its way.
+        // After a linearizable wait, a missing revision does not exist yet. Otherwise it may still be on its way to
+        // this node.
         if (passage == Passage.Open && read.Revision is { } revision
             && options.Consistency != ReadConsistency.Linearizable)
         {
@@ -54,8 +57,8 @@ internal static class ReadAdmission
         return passage;
     }
 
-    /// <summary>Lets a read pass for which the gate has opened.</summary>
-    /// <returns>Why it can't be answered all the same; null when it can.</returns>
+    /// <summary>Admits a read for which the gate has opened.</summary>
+    /// <returns>An error if the read requests a future revision; otherwise null.</returns>
     public static Problem? Pass(RequestContext request, RowsQuery read)
     {
         var (node, consistency) = (request.Node, request.Options.Consistency);
@@ -64,7 +67,7 @@ internal static class ReadAdmission
         return read.Revision > node.Store.Applied.Revision ? NotYet(read) : null;
     }
 
-    /// <summary>The problem of a read for which the gate stayed shut.</summary>
+    /// <summary>The error for a read whose gate did not open in time.</summary>
     public static Problem Refusal(Passage passage, CallerOptions options) =>
         passage == Passage.NoLeader && options.FallsBackToLeader
             ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
@@ -75,7 +78,7 @@ internal static class ReadAdmission
             })
             { Retryable = true };
 
-    /// <summary>How the contract writes a consistency.</summary>
+    /// <summary>The name of a consistency in the API.</summary>
     public static string Word(ReadConsistency consistency) => consistency switch
     {
         ReadConsistency.Linearizable => "linearizable",

@@ -5,24 +5,28 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What is answered when the state machine refused a write, whatever write it was.</summary>
+/// <summary>
+/// Translates failed outcomes, failed proposals and invalid input into error responses, for any kind of write.
+/// </summary>
 internal static class Refusals
 {
-    /// <summary>Refuses a request that may read many rows, while those before it hold too many.</summary>
+    /// <summary>
+    /// Rejects a request that may read many rows, while waiting requests have used up the memory for rows.
+    /// </summary>
     public static Problem? OfWaitingRows(NodeServices node) => node.LongReads.Waiting.IsFull ? WaitingRows() : null;
 
-    /// <summary>The refusal of a request for whose rows there is no memory.</summary>
+    /// <summary>The error for a request whose rows do not fit into memory.</summary>
     public static Problem WaitingRows() =>
         new(ProblemCode.Overloaded, "requests that wait hold all the memory for their rows; nothing was done")
         {
             Retryable = true,
         };
 
-    /// <summary>The problem that an outcome is; null when it is the write's own to show.</summary>
+    /// <summary>The error for a failed outcome; null for an outcome that the write interprets itself.</summary>
     /// <param name="outcome">The outcome.</param>
     /// <param name="change">What was to be changed.</param>
-    /// <param name="options">What the request asked.</param>
-    /// <param name="caller">Who asks; null when nobody needs a token.</param>
+    /// <param name="options">The request's options.</param>
+    /// <param name="caller">The caller; null when no tokens are required.</param>
     public static Problem? Of(Outcome outcome, Change change, CallerOptions options, Caller? caller) => outcome switch
     {
         Outcome.KeyReused reused => KeyReused(reused.Revision),
@@ -39,7 +43,7 @@ internal static class Refusals
         _ => null,
     };
 
-    /// <summary>What a write is refused with whose idempotency key is another request's.</summary>
+    /// <summary>The error for a write whose idempotency key was used by a different request.</summary>
     public static Problem KeyReused(long revision) => new(
         ProblemCode.IdempotencyKeyReused, "another request was sent under this key before; nothing changed",
         HeaderNames.IdempotencyKey)
@@ -47,8 +51,8 @@ internal static class Refusals
         Revision = revision,
     };
 
-    /// <summary>What a write of one row is refused with when its precondition does not hold.</summary>
-    /// <param name="options">What the request asks.</param>
+    /// <summary>The error for a write of one row whose precondition does not hold.</summary>
+    /// <param name="options">The request's options.</param>
     /// <param name="revision">The store's revision.</param>
     /// <param name="rowRevision">The revision of the row's last change; 0 for no row.</param>
     public static Problem Precondition(CallerOptions options, long revision, long rowRevision) => new(
@@ -62,11 +66,14 @@ internal static class Refusals
         Revision = revision,
     };
 
-    /// <summary>What a write of one row is refused with when there is none.</summary>
+    /// <summary>The error for a write of one row that does not exist.</summary>
     public static Problem Absent(long revision) =>
         new(ProblemCode.Absent, "there is no row of this key; nothing changed") { Revision = revision };
 
-    /// <summary>Whoever knows a fence can write behind it, so a token for other rows learns neither that nor whether the lock is held.</summary>
+    /// <summary>
+    /// Anyone who knows a fence can write to the guarded rows. So a token without access to the lock is told neither
+    /// the fence nor whether the lock is held.
+    /// </summary>
     private static string Detail(Outcome.Fenced fenced, CallerOptions options, Caller? caller) =>
         caller?.IsFor(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false
             ? $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; nothing changed"
@@ -74,14 +81,17 @@ internal static class Refusals
         : fenced.Fence == 0 ? $"nobody holds the lock '{fenced.Lock}'; nothing changed"
         : $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; nothing changed";
 
-    /// <summary>The request did not name the lock, and its writer may never have heard of it: says why it matters, and what to do.</summary>
+    /// <summary>
+    /// The message for a writer that did not name the lock and may not know of it: it explains the guard, and what to
+    /// do.
+    /// </summary>
     private static string DetailOfGuard(Outcome.Fenced fenced) =>
         $"what it writes is guarded by the lock '{fenced.Lock}', " + (fenced.Fence == 0
             ? "which is not held; nothing changed. Acquire the lock and send its fence, or drop the guard: "
                 + $"DELETE /v1/locks/{Uri.EscapeDataString(fenced.Lock)}?force=true&guard=drop"
             : $"which is held with fence {fenced.Fence}; nothing changed. Its holder sends that fence along; other clients wait for the lock");
 
-    /// <summary>What a put that failed for its lease's sake names; null when it failed for another.</summary>
+    /// <summary>The field to name when a put failed because of its lease; null for other failures.</summary>
     public static string? LeaseField(Outcome.Failed failed) =>
         failed.Kind is FailureKind.LeaseAbsent or FailureKind.LeaseFull ? "lease" : null;
 
@@ -99,7 +109,7 @@ internal static class Refusals
         _ => throw new InvariantException($"no answer for {kind}"),
     };
 
-    /// <summary>The problem that a fault in a body is: the field is its place.</summary>
+    /// <summary>The error for invalid input. Its field is the path in the body.</summary>
     public static Problem OfInput(Fault fault)
     {
         var field = fault.Place.Length == 0 ? "body" : fault.Place;
@@ -115,10 +125,10 @@ internal static class Refusals
     }
 
     /// <summary>Checks If-Match.</summary>
-    /// <param name="options">What the request asks.</param>
-    /// <param name="held">The revision of the thing's last change; 0 when it is not there.</param>
-    /// <param name="revision">The revision that the answer shows.</param>
-    /// <returns>The refusal; null when there is none.</returns>
+    /// <param name="options">The request's options.</param>
+    /// <param name="held">The revision of the resource's last change; 0 when it does not exist.</param>
+    /// <param name="revision">The revision that the response reports.</param>
+    /// <returns>The rejection; null when there is none.</returns>
     public static Problem? OfIfMatch(CallerOptions options, long held, long revision) =>
         options.IfMatch is { } match && !match.IfMatch().Accepts(held)
             ? new Problem(ProblemCode.PreconditionFailed, "If-Match does not hold", HeaderNames.IfMatch)
@@ -128,9 +138,11 @@ internal static class Refusals
             }
             : null;
 
-    /// <summary>What a proposal that ended is refused with; null when its outcome is to be shown, or that it was accepted.</summary>
+    /// <summary>
+    /// The error for a finished proposal; null if it has an outcome to respond with, or was accepted.
+    /// </summary>
     /// <param name="proposal">How it ended.</param>
-    /// <param name="isRepeatable">Whether it may be sent again although nobody knows what became of it.</param>
+    /// <param name="isRepeatable">Whether the write may be retried although its outcome is unknown.</param>
     public static Problem? OfProposal(Proposal proposal, bool isRepeatable) => proposal switch
     {
         Proposal.Done { OnEveryVoter: false } late when Changed(late.Outcome) => new Problem(
@@ -156,7 +168,7 @@ internal static class Refusals
         _ => throw new InvariantException($"no answer for {proposal}"),
     };
 
-    /// <summary>Whether a write changed something, now or when it was done first.</summary>
+    /// <summary>Whether a write changed something, now or when it was first applied.</summary>
     private static bool Changed(Outcome outcome) => outcome switch
     {
         Outcome.Written or Outcome.Deleted => true,

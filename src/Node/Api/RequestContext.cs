@@ -7,92 +7,109 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The circumstances of one request. A protocol derives its own call from this, so a request costs one object.</summary>
+/// <summary>
+/// The state of one request, as the protocol-independent handlers see it: the caller, the options, and how to respond
+/// or forward. Each protocol derives its call type from this class, so a request costs one object.
+/// </summary>
 internal abstract class RequestContext
 {
-    /// <summary>The node that answers.</summary>
+    /// <summary>The node that serves the request.</summary>
     public abstract NodeServices Node { get; }
 
-    /// <summary>What the caller asks of the cluster.</summary>
+    /// <summary>The options that the caller specified.</summary>
     public abstract CallerOptions Options { get; }
 
     /// <summary>Cancelled when the caller is gone.</summary>
     public abstract CancellationToken Aborted { get; }
 
-    /// <summary>Who asks; null when nobody needs a token, or not for this.</summary>
+    /// <summary>The authenticated caller; null when the request needs no token.</summary>
     public Caller? Caller { get; set; }
 
-    /// <summary>Whose share of a budget its reservations count against; null where nobody needs a token.</summary>
+    /// <summary>
+    /// The name whose share of a budget the request's reservations count against; null when no tokens are required.
+    /// </summary>
     public string? BudgetOwner => Caller?.Name ?? (Node.Authenticator is null ? null : MemoryBudget.Anonymous);
 
-    /// <summary>A lease that the caller was found to be allowed; 0 for none. Finding that out may read all of the lease's rows.</summary>
+    /// <summary>
+    /// A lease that the caller was already found to have access to; 0 for none. It is cached because the check may read
+    /// all of the lease's rows.
+    /// </summary>
     public long AllowedLease { get; set; }
 
     /// <summary>The <see cref="TransactionWork"/> of its write in bytes to commit, if that was measured.</summary>
     public long Work { get; set; }
 
-    /// <summary>Whether its token would let it in now. A request that has waited asks before it is given anything.</summary>
+    /// <summary>
+    /// Whether its token is still valid for it. A request that has waited checks this before it returns anything.
+    /// </summary>
     public virtual bool IsStillAdmitted => true;
 
-    /// <summary>Whether it was sent on and no answer came: what it asked for may have been done.</summary>
+    /// <summary>Whether it was forwarded and no response came, so that it may have been applied.</summary>
     public bool MayBeDone { get; set; }
 
     /// <summary>
-    /// What a write is refused with, unless an outcome is kept under its idempotency key; null for nothing.
+    /// An error that the write gets unless an outcome is stored under its idempotency key; null for none.
     /// </summary>
     public Problem? RefusalUnlessKnown { get; set; }
 
-    /// <summary>Whether the answer is that of an earlier request with the same idempotency key.</summary>
+    /// <summary>Whether the response is that of an earlier request with the same idempotency key.</summary>
     public bool IsReplayed { get; set; }
 
-    /// <summary>Whether an earlier try of this very request left the outcome under its idempotency key. To the caller that is no replay.</summary>
+    /// <summary>
+    /// Whether an earlier attempt of this same request stored the outcome under its idempotency key. For the caller
+    /// that is not a replay.
+    /// </summary>
     public bool HasOwnOutcome { get; set; }
 
-    /// <summary>Whether what the answer shows was confirmed as the newest: its staleness is then nothing.</summary>
+    /// <summary>Whether the response's data was confirmed to be the newest, so that its staleness is zero.</summary>
     public bool IsFresh { get; set; }
 
-    /// <summary>Whether this node must have applied the write before it hands the leader's answer on.</summary>
+    /// <summary>Whether this node must have applied the write before it relays the leader's response.</summary>
     public bool AwaitsOwnWrite { get; set; }
 
-    /// <summary>The node whose answer was handed on; null for none.</summary>
+    /// <summary>The node whose response was relayed; null for none.</summary>
     public string? ForwardedTo { get; set; }
 
     /// <summary>
-    /// Whether the request may be sent on again although nobody knows what became of it: done twice, it comes to the same. It
-    /// ends when its client leaves.
+    /// Whether the request is idempotent, so that it may be forwarded again although its outcome is unknown. Such a
+    /// request ends when its client disconnects.
     /// </summary>
     public bool IsRepeatable { get; set; }
 
-    /// <summary>Whether all that it wants changed has idempotency keys: sent again, nothing is done twice.</summary>
+    /// <summary>Whether all of its changes have idempotency keys, so that a retry applies nothing twice.</summary>
     public bool HasKeys { get; set; }
 
-    /// <summary>Whether something may come of it that its client must know of.</summary>
+    /// <summary>Whether the request may change something, so that its client must learn the outcome.</summary>
     public abstract bool MayChange { get; }
 
     /// <summary>How long the request may wait from now on.</summary>
     protected virtual TimeSpan Wait => Options.Wait;
 
     /// <summary>
-    /// Gives the caller a result. Results come here instead of being returned, because awaiting one would cost each request another
-    /// state machine. A result's resources are good until this has ended.
+    /// Sends a result to the caller. Results are passed here instead of being returned, because awaiting one would cost
+    /// each request another state machine. A result's resources stay valid until the returned task completes.
     /// </summary>
     public abstract ValueTask AnswerAsync(Result result);
 
-    /// <summary>Begins a read that may take long, in its caller's lane.</summary>
+    /// <summary>Starts a read that may take long, in its caller's lane.</summary>
     public Pace BeginRead(bool checksWrite = false) => new(Node.LongReads, new ReadLane(Caller?.Name, checksWrite));
 
-    /// <summary>Gives the caller a refusal.</summary>
+    /// <summary>Sends an error to the caller.</summary>
     public virtual ValueTask RefuseAsync(Problem problem) => AnswerAsync(new Result.Refused(problem));
 
-    /// <summary>Sends the request to another node as it came, and hands that node's answer to the caller.</summary>
+    /// <summary>
+    /// Forwards the request unchanged to another node, and relays that node's response to the caller.
+    /// </summary>
     public abstract ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline);
 
-    /// <summary>Tells this request from another one with the same idempotency key.</summary>
+    /// <summary>
+    /// Computes a hash that distinguishes this request from another one with the same idempotency key.
+    /// </summary>
     public abstract Hash128 HashOf(ReadOnlySpan<byte> body);
 
-    /// <summary>Starts the time that the caller allows.</summary>
+    /// <summary>Starts a deadline with the caller's timeout.</summary>
     public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
 
-    /// <summary>The moment that a write through the log is bound to.</summary>
+    /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
     public Moment TakeMoment() => new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
 }

@@ -10,20 +10,26 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The end of a request. Each protocol turns it into an answer of its own.</summary>
+/// <summary>
+/// The result of a request, independent of the protocol. Each protocol translates it into its own response.
+/// </summary>
 /// <remarks>These are the cases of the core. Each feature declares its own, and writes their responses.</remarks>
 internal abstract record Result
 {
-    /// <summary>The request is refused, or nobody knows what became of it.</summary>
+    /// <summary>The request failed. The problem says whether a change was applied.</summary>
     public sealed record Refused(Problem Problem) : Result;
 
     /// <summary>The write is on the leader's disk, and no more is promised.</summary>
     public sealed record Accepted(long Index, long Term) : Result;
 
-    /// <summary>A row was written. With <paramref name="WasThere"/> even its first version replaces one.</summary>
+    /// <summary>
+    /// A row was written. <paramref name="WasThere"/> means that it replaced a row, even if its version is 1.
+    /// </summary>
     public sealed record Written(long Revision, long Version, long Lease = 0, bool WasThere = false) : Result;
 
-    /// <summary>A table was defined. With <paramref name="WasThere"/> even its first version replaces one.</summary>
+    /// <summary>
+    /// A table was defined. <paramref name="WasThere"/> means that it replaced a definition, even if its version is 1.
+    /// </summary>
     public sealed record TableDefined(long Revision, long Version, bool WasThere, DefinitionNotes Notes) : Result;
 
     /// <summary>A row was written under a key that the cluster made: digits or a UUID.</summary>
@@ -41,29 +47,31 @@ internal abstract record Result
     /// <summary>A transaction was decided.</summary>
     public sealed record Transacted(TransactionInput Input, Outcome.Transacted Outcome) : Result
     {
-        /// <summary>The milliseconds that the leases of its rows have left; null when nobody has asked.</summary>
+        /// <summary>The remaining milliseconds of its rows' leases; null if they were not looked up.</summary>
         public Dictionary<long, long>? LeaseTimes { get; init; }
     }
 
-    /// <summary>A lease was made.</summary>
+    /// <summary>A lease was created.</summary>
     public sealed record LeaseGranted(long Revision, long Id, long TtlMs) : Result;
 
     /// <summary>The caller holds the lock.</summary>
     public sealed record LockHeld(long Revision, string Name, string Owner, OperationResult.LockHeld Holding, TimeSpan Ttl) : Result;
 
-    /// <summary>A lock was given back.</summary>
+    /// <summary>A lock was released.</summary>
     public sealed record LockReleased(long Revision) : Result;
 
     /// <summary>History was dropped, as far as the subscriptions in <paramref name="HeldBy"/> allow.</summary>
     public sealed record Compacted(long Revision, long OldestRevision, IReadOnlyList<string> HeldBy) : Result;
 
-    /// <summary>A token was made. <paramref name="Token"/> is null unless this very request made its secret.</summary>
+    /// <summary>
+    /// A token was created. <paramref name="Token"/> is null unless this request generated its secret.
+    /// </summary>
     public sealed record TokenMade(long Revision, long Version, string Name, TokenRow Row, string? Token) : Result;
 
     /// <summary>The items of a batch were decided, each by itself.</summary>
     public sealed record Batched(long Revision, BatchItem[] Items, Decision[] Decisions) : Result;
 
-    /// <summary>A table; only one that is built in has its size.</summary>
+    /// <summary>A table. The size is present only for a built-in table.</summary>
     public sealed record TableFound(long Revision, Table Table, TableSize? Size) : Result;
 
     /// <summary>The tables as of <paramref name="At"/>.</summary>
@@ -81,7 +89,7 @@ internal abstract record Result
     /// <summary>A page of locks, with only the lengths of their queues.</summary>
     public sealed record LocksListed(long Revision, IReadOnlyList<(string Name, LockRow Row, int Waiting)> Items, string? Next) : Result;
 
-    /// <summary>A lease has a new term.</summary>
+    /// <summary>A lease's TTL and remaining time, as after a renewal.</summary>
     public sealed record LeaseKept(long Id, TimeSpan Ttl, TimeSpan Remaining) : Result;
 
     /// <summary>A lease, and the first of the rows and locks on it.</summary>
@@ -99,7 +107,7 @@ internal abstract record Result
     /// <summary>A backup is ready to be written out.</summary>
     public sealed record BackupReady(PreparedBackup Backup) : Result;
 
-    /// <summary>Changes or rows for another site, and the further parts of a long transaction.</summary>
+    /// <summary>Changes or rows for another site, and the remaining chunks of a long transaction.</summary>
     public sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<byte>>? Rest) : Result;
 
     /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
@@ -113,46 +121,48 @@ internal abstract record Result
     /// <summary>A page of conflicts, and the first key of the next.</summary>
     public sealed record ConflictsListed(Table Table, IReadOnlyList<ShownConflict> Items, byte[]? Next) : Result;
 
-    /// <summary>The copies have a row.</summary>
+    /// <summary>A row was found on the replicas.</summary>
     public sealed record CopyFound(Table Table, RowOutcome.Found Outcome) : Result;
 
-    /// <summary>The copies took a row. <paramref name="Key"/> is null unless it was made for the row.</summary>
+    /// <summary>
+    /// A row was written to the replicas. <paramref name="Key"/> is null unless it was generated for the row.
+    /// </summary>
     public sealed record CopyWritten(string Table, string? Key, RowOutcome.Written Outcome) : Result;
 
-    /// <summary>The copies removed a row.</summary>
+    /// <summary>A row was removed from the replicas.</summary>
     public sealed record CopyRemoved(RowOutcome.Removed Outcome) : Result;
 
-    /// <summary>The copies gave the first page of a range.</summary>
+    /// <summary>The first page of a range, read from the replicas.</summary>
     public sealed record CopyRange(Table Table, RangeQuery Query, CopyScan Scan) : Result;
 
-    /// <summary>Each node's copy of a table, and the hints that wait for each node.</summary>
+    /// <summary>The state of each node's replica of a table, and the hints that wait for each node.</summary>
     public sealed record CopiesListed(string Table, IReadOnlyDictionary<string, int> Waiting, (string Node, CopyState? State)[] Items) : Result;
 
-    /// <summary>This copy was compared with each other one.</summary>
+    /// <summary>This node's replica was compared with each of the others.</summary>
     public sealed record CopiesCompared(string Table, (string Node, Compared Result)[] Items) : Result;
 
-    /// <summary>Where a placed table is, and whether to show each partition.</summary>
+    /// <summary>The placement of a table, and whether to list each partition.</summary>
     public sealed record PlacementFound(PlacementReport Report, bool ShowsLayout) : Result;
 
-    /// <summary>Where a row of a placed table is.</summary>
+    /// <summary>The members that store a row of a placed table.</summary>
     public sealed record HoldersFound(int Partition, Layout Layout, string[] StandIns) : Result;
 
-    /// <summary>Rows of a backup are on their holders.</summary>
+    /// <summary>Rows of a backup were stored on their replicas.</summary>
     public sealed record RowsLoaded(int Count) : Result;
 
     /// <summary>Moves of partitions are paused, or not.</summary>
     public sealed record MovesPaused(bool IsPaused) : Result;
 
-    /// <summary>Another node's answer has gone to the caller already.</summary>
+    /// <summary>Another node's response was already relayed to the caller.</summary>
     public sealed record AnsweredElsewhere : Result;
 
-    /// <summary>The caller forbids forwarding, and must ask the leader itself.</summary>
+    /// <summary>The caller forbids forwarding, and must send the request to the leader itself.</summary>
     public sealed record Redirect(Member Leader) : Result;
 
-    /// <summary>The request waits, as for a lock.</summary>
+    /// <summary>The request is waiting, for example for a lock.</summary>
     public sealed record Pending(Task<Result> Final) : Result;
 
-    /// <summary>Nothing is to be told yet: the request is to be made again.</summary>
+    /// <summary>There is no response yet: the handler must run the request again.</summary>
     public sealed record Again : Result;
 
     /// <summary>This node leads no longer, and the node that forwarded the request must find the leader.</summary>

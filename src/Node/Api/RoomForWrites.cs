@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Refuses writes while disks are low. <c>EntryRoom</c> checks the cost of each write when the leader makes its log
-/// entry.
+/// Rejects writes that add data while disks are low on free space. This is an early check: <c>EntryRoom</c> checks the
+/// cost of each write when the leader builds its log entry.
 /// </summary>
 internal static class RoomForWrites
 {
@@ -15,16 +15,17 @@ internal static class RoomForWrites
         "give the disk more space; or delete rows and then drop their history (raftctl compact, POST /v1/compact): "
         + "that still works, and writes resume automatically once there is free space";
 
-    /// <summary>Whether <see cref="Refuse"/> refuses writes that grow.</summary>
+    /// <summary>Whether <see cref="Refuse"/> rejects writes that grow.</summary>
     public static bool IsLow(NodeServices node) => LowDisks(node).Length > 0;
 
     /// <summary>
-    /// The refusal of a write that grows while this node's disk is low, or so many voters' disks are that one more could
-    /// leave no majority with room. One follower whose disk is low among enough others does not hold up the cluster.
+    /// Rejects a write that adds data while this node's disk is low, or while so many voters' disks are low that one
+    /// more could leave no majority with free space. A single low follower among enough others does not block the
+    /// cluster.
     /// </summary>
     /// <param name="node">This node, which leads.</param>
-    /// <param name="transaction">What the write is to propose, not framed.</param>
-    /// <returns>Null when it is taken.</returns>
+    /// <param name="transaction">The transaction to propose, without its idempotency key and fences.</param>
+    /// <returns>Null if the write is accepted.</returns>
     public static Problem? Refuse(NodeServices node, ReadOnlySpan<byte> transaction)
     {
         var full = LowDisks(node);
@@ -48,7 +49,9 @@ internal static class RoomForWrites
             full);
     }
 
-    /// <summary>Why this node has no room to apply so many bytes from another site at once; null when it has.</summary>
+    /// <summary>
+    /// Why this node lacks the disk space to apply so many bytes from another site at once; null when it has enough.
+    /// </summary>
     public static string? RefuseMerge(NodeServices node, ReadOnlySpan<byte> transaction, long bytes)
     {
         if (Refuse(node, transaction) is { } full)
@@ -62,11 +65,13 @@ internal static class RoomForWrites
             : null;
     }
 
-    /// <summary>The bytes from another site that the disks can take at once.</summary>
-    /// <remarks>A little less than its turn allows, so that no link stages changes in vain.</remarks>
+    /// <summary>The maximum number of bytes from another site that the disks can accept at once.</summary>
+    /// <remarks>
+    /// It is a little less than the check of the log entry allows, so that no link stages changes in vain.
+    /// </remarks>
     public static long MaxMerge(NodeServices node) => node.Consensus.MostCost / (EntryCost.PerMergedByte + 1);
 
-    /// <summary>The refusal of a write that a disk had no room for at its turn.</summary>
+    /// <summary>The error for a write that a disk had no space for when its log entry was built.</summary>
     public static Problem RefusalOf(Proposal.NoRoom full)
     {
         var left = $"the disk of {full.Node} has {ByteSize.Show(full.Free)} left";
@@ -79,7 +84,9 @@ internal static class RoomForWrites
             [new FullDisk(full.Node, null, full.Free, null)]);
     }
 
-    /// <summary>This node's disk if it is low; otherwise those that leave no majority of voters with room.</summary>
+    /// <summary>
+    /// This node's disk if it is low; otherwise the voters' disks that leave no majority with free space.
+    /// </summary>
     private static FullDisk[] LowDisks(NodeServices node)
     {
         if (node.Space?.Look() is { IsLow: true } low)
@@ -92,7 +99,9 @@ internal static class RoomForWrites
             : [];
     }
 
-    /// <summary>A disk stays low a little beyond the threshold.</summary>
+    /// <summary>
+    /// The free space that a low disk needs. A disk stays low until it is a little above the threshold.
+    /// </summary>
     private static long NeededBy(Room low) =>
         low.Free < low.Reserve + low.Working ? low.Reserve + low.Working : Reserve.Enough(low.Reserve, low.Working);
 

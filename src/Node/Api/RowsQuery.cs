@@ -2,7 +2,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A read of rows, as far as the read gate and the history need to know it.</summary>
+/// <summary>The part of a read that the read gate and the history check need: the revision to read at.</summary>
 internal class RowsQuery
 {
     /// <summary>The revision to read at; null for the newest.</summary>
@@ -14,11 +14,11 @@ internal class RowsQuery
     /// <summary>The revision to read at in this view.</summary>
     public long In(IRowReader view) => Revision ?? view.Position.Revision;
 
-    /// <summary>How much a table holds; null at an earlier revision than the view's, of which nobody counted it.</summary>
+    /// <summary>The size of a table; null when reading at an earlier revision, for which no size is recorded.</summary>
     public TableSize? SizeIn(IRowReader view, string table) =>
         In(view) == view.Position.Revision ? view.SizeOf(table) : null;
 
-    /// <summary>Refuses a revision whose history was dropped.</summary>
+    /// <summary>Rejects a revision whose history was dropped.</summary>
     public Problem? CheckHistory(IRowReader view) =>
         In(view) >= view.OldestRevision
             ? null

@@ -4,15 +4,16 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Whether a node takes a write, as far as processor time goes. All nodes apply one entry after the other, so a
-/// transaction that takes long stops every write of the cluster.
+/// Estimates the processor time that applying a write will take, and rejects writes that need too much. All nodes apply
+/// entries one after the other, so a slow transaction stalls every write of the cluster. Work is measured in the bytes
+/// that could be committed in the same time.
 /// </summary>
 internal static class WorkForWrites
 {
-    /// <summary>Walking a row takes about as long as committing so many bytes.</summary>
+    /// <summary>Scanning a row takes about as long as committing this many bytes.</summary>
     private const int BytesPerRow = 16;
 
-    /// <summary>Reading so many bytes takes about as long as committing one.</summary>
+    /// <summary>Reading this many bytes takes about as long as committing one.</summary>
     private const int ReadBytesPerByte = 16;
 
     private static readonly Problem _tooMuch = new(
@@ -21,14 +22,17 @@ internal static class WorkForWrites
         + "together, where a long row counts as several and rows that were just deleted count too; nothing was done: "
         + "use fewer or smaller ranges, or several requests");
 
-    /// <summary>The checks of a write did not get their turn in time.</summary>
+    /// <summary>The error for a write whose check was not scheduled in time.</summary>
     public static Problem Busy { get; } = new(
         ProblemCode.Overloaded, "this node could not check the write in time, among other long reads; nothing was done")
     {
         Retryable = true,
     };
 
-    /// <summary>Measures the transactions of a request in turns with other long reads, and notes their work.</summary>
+    /// <summary>
+    /// Measures the transactions of a request, sharing time with other long reads, and records the result in
+    /// <see cref="RequestContext.Work"/>.
+    /// </summary>
     /// <returns>Why they must not be proposed; null when they may.</returns>
     public static async ValueTask<Problem?> CheckAsync(
         RequestContext request, IReadOnlyList<Transaction> transactions, Deadline deadline)
@@ -43,7 +47,7 @@ internal static class WorkForWrites
         var pace = request.BeginRead(checksWrite: true);
         if (transactions.Any(TransactionWork.WalksRanges))
         {
-            // Even the first step of a walk can pass any number of tombstones.
+            // Even the first step of a scan can pass any number of tombstones.
             await pace.GoOnAsync(request.Aborted);
         }
 
@@ -68,8 +72,8 @@ internal static class WorkForWrites
     }
 
     /// <summary>
-    /// Examines a write that may remove many rows in a turn among the long reads. What that walks, applying walks
-    /// again, so it is noted as the request's work.
+    /// Examines a write that may remove many rows, scheduled among the long reads. Applying it will scan the same keys
+    /// again, so they are recorded as the request's work.
     /// </summary>
     public static async ValueTask<Examined> ExamineRemovalAsync(
         RequestContext request, Func<Examined> examine, Deadline deadline)
@@ -83,7 +87,7 @@ internal static class WorkForWrites
         return examined;
     }
 
-    /// <summary>Checks transactions as clients state them. One that can't be bound is refused later.</summary>
+    /// <summary>Checks parsed transactions. One that can't be bound is skipped here and rejected later.</summary>
     public static ValueTask<Problem?> CheckInputsAsync(
         RequestContext request, IReadOnlyList<TransactionInput> inputs, Deadline deadline)
     {
@@ -99,7 +103,7 @@ internal static class WorkForWrites
             {
                 if (IsPlain(input))
                 {
-                    // Binding would add the defaults of all rows, and hold them together.
+                    // Skip binding, which would hold the defaults of all rows in memory together.
                     transactions.Add(Transaction.Of([.. input.Then.Select(static operation => operation.Stated)]));
                 }
                 else if (TransactionWrite.Bind(request, input, rows, out var transaction) is null)

@@ -3,40 +3,50 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Something that a request wants changed.</summary>
+/// <summary>
+/// A change that a request makes through the log: a whole <see cref="Write"/>, or one item of a batch. It builds the
+/// transaction to propose, and describes it for the checks of memory and disk space.
+/// </summary>
 internal abstract class Change
 {
     /// <summary>
-    /// Decides what to propose, from the rows as they stand on this node, which leads. Asked again when that has turned
-    /// out to be behind.
+    /// Builds the transaction to propose from the leader's rows, or rejects the change. It is called again if those
+    /// rows turn out to be stale.
     /// </summary>
     public abstract Plan Prepare(RequestContext request);
 
     /// <summary>
-    /// What to propose, when that follows from the request alone, and the answer from the request and the outcome: then the leader
-    /// need not see the request. Empty when it must.
+    /// The transaction, if it follows from the request alone, and the response from the request and the outcome. A
+    /// follower can then forward just the transaction. Empty when the leader needs the request itself.
     /// </summary>
     public virtual ReadOnlyMemory<byte> Ahead(RequestContext request) => default;
 
     /// <summary>
-    /// Not every member can apply what was prepared: whether something can be prepared that all of them can. It is asked for anew then.
+    /// Called when some member can't apply the prepared entry. Returns true if the change switches to an older format;
+    /// it is then prepared again.
     /// </summary>
     public virtual bool TryOlder() => false;
 
-    /// <summary>Whether it may remove any number of rows, each of which takes room as history.</summary>
+    /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public virtual bool RemovesMany => false;
 
-    /// <summary>Whether it may put rows on a lease that exists, whose end then removes them all at once.</summary>
+    /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public virtual bool PutsOnLease => false;
 
-    /// <summary>Whether it lets history go, so that a low disk takes it although it writes a short row.</summary>
+    /// <summary>
+    /// Whether it allows history to be dropped. It is then accepted on a low disk, although it writes a short row.
+    /// </summary>
     public virtual bool FreesHistory => false;
 
-    /// <summary>What an operation that failed is called in the request; null when it has no name.</summary>
+    /// <summary>The path of a failed operation in the request; null when it has none.</summary>
     public virtual string? FieldOf(Outcome.Failed failed) => null;
 }
 
-/// <summary>The one thing that a request wants changed.</summary>
+/// <summary>
+/// A request that makes one change. On the leader it runs in four steps: <see cref="Authorize"/> checks access,
+/// <see cref="Change.Prepare"/> builds the transaction, <see cref="DecideAsync"/> proposes it, and
+/// <see cref="Conclude"/> turns the outcome into the result.
+/// </summary>
 internal abstract class Write : Change, IAuthorizable
 {
     /// <inheritdoc/>
@@ -49,27 +59,36 @@ internal abstract class Write : Change, IAuthorizable
         Proposals.DecideAsync(request, this, key, deadline);
 
     /// <summary>
-    /// Whether a write that came before under the same key is done again, without the key, and not answered as it was the first
-    /// time: where doing it twice comes to the same, and what came of it then says nothing of now.
+    /// Whether a retry is run again without its idempotency key, instead of getting the stored outcome. That suits
+    /// writes that are idempotent anyway, and whose earlier outcome says nothing about the present.
     /// </summary>
-    /// <param name="first">What came of it then.</param>
+    /// <param name="first">The stored outcome.</param>
     protected virtual bool IsTriedAnew(Outcome first) => false;
 
-    /// <summary>Whether a decision is a replay that does not count, so that the write must be proposed without its key.</summary>
+    /// <summary>
+    /// Whether a decision is a replay to be ignored, so that the write must be proposed without its key.
+    /// </summary>
     public bool IsTriedAnew(Decision decision) =>
         decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } } && IsTriedAnew(first);
 
-    /// <summary>Whether a follower can tell what the outcome of <see cref="Change.Ahead"/> means. If not, the leader gets the whole request.</summary>
+    /// <summary>
+    /// Whether a follower can interpret the outcome of <see cref="Change.Ahead"/>. If not, the whole request is
+    /// forwarded to the leader.
+    /// </summary>
     public virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline) => new(true);
 
     /// <summary>
-    /// Whether this node repeats a write under its key, because a leader did not respond. Only what the log says of the
-    /// key settles that. Any other rejection is of the repeat alone, and leaves the outcome unknown.
+    /// Whether this node is retrying a write under its idempotency key, because a leader did not respond. Only the
+    /// log's record of the key can settle the outcome. Any other rejection applies to the retry alone, and leaves the
+    /// outcome unknown.
     /// </summary>
     public static bool IsInDoubt(RequestContext request) =>
         request.MayBeDone && request.Options.IsRepeatable && !request.IsRepeatable;
 
-    /// <summary>The result of what the leader decided. It notes in the request whether that is fresh, and whether it is a replay.</summary>
+    /// <summary>
+    /// Turns the leader's decision into a result. It also records in the request whether the result is fresh, and
+    /// whether it is a replay.
+    /// </summary>
     public Result ResultOf(RequestContext request, Decision decision)
     {
         if (IsInDoubt(request) && decision.Proposal is not (Proposal.Done or Proposal.Accepted))
@@ -79,7 +98,7 @@ internal abstract class Write : Change, IAuthorizable
 
         if (decision.Refusal is { } refusal)
         {
-            // Decided by rows that are certainly as new as the request.
+            // The rejection is based on rows that were confirmed to be up to date.
             request.IsFresh = refusal.Code != ProblemCode.NoLeader;
             return new Result.Refused(refusal);
         }
@@ -108,27 +127,31 @@ internal abstract class Write : Change, IAuthorizable
     }
 
     /// <summary>
-    /// Says what came of it. The result follows from the request, the outcome and the rows as of the outcome's
-    /// revision alone, so that a replay says what the first answer said; but for locks, of which it says what is true now.
+    /// Turns an outcome into the result. It must depend only on the request, the outcome and the rows as of the
+    /// outcome's revision, so that a replay returns the same as the first response. Locks are the exception: they
+    /// report the current state.
     /// </summary>
     /// <param name="request">The request.</param>
-    /// <param name="outcome">An outcome of what was prepared, and none that <see cref="Refusals"/> answers for all writes.</param>
+    /// <param name="outcome">
+    /// An outcome of the prepared transaction, other than the failures that <see cref="Refusals"/> handles for all
+    /// writes.
+    /// </param>
     public abstract Result Conclude(RequestContext request, Outcome outcome);
 }
 
-/// <summary>What a write comes to before it is proposed.</summary>
-/// <param name="Transaction">What to propose; nothing when there is a refusal.</param>
-/// <param name="Refusal">Why nothing is to be proposed, as far as the rows show here; null when something is.</param>
+/// <summary>The result of preparing a write: a transaction to propose, or a rejection.</summary>
+/// <param name="Transaction">The encoded transaction; empty when there is a rejection.</param>
+/// <param name="Refusal">The rejection, based on this node's rows; null when there is a transaction.</param>
 internal readonly record struct Plan(ReadOnlyMemory<byte> Transaction, Problem? Refusal)
 {
-    /// <summary>Something to propose.</summary>
+    /// <summary>A plan that proposes a transaction.</summary>
     public static Plan Propose(ReadOnlyMemory<byte> transaction) => new(transaction, null);
 
-    /// <summary>Nothing to propose.</summary>
+    /// <summary>A plan that rejects the write.</summary>
     public static Plan Refuse(Problem problem) => new(default, problem);
 }
 
-/// <summary>A write that is the same whatever the rows are.</summary>
+/// <summary>A write whose transaction does not depend on the current rows.</summary>
 /// <param name="transaction">The transaction, encoded.</param>
 internal abstract class PlainWrite(ReadOnlyMemory<byte> transaction) : Write
 {

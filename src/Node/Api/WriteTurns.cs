@@ -3,18 +3,21 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Keeps large or slow writes out of the queues of consensus, where the first comes first, until it is their turn. So a
-/// small write has 2 MiB of them before it, or a single request, and each token gets an equal share of the turns.
+/// Throttles large or slow writes before they enter the queues of consensus, which are first in, first out. A small
+/// write therefore waits behind at most 2 MiB of them, or a single request, and each token gets an equal share. A
+/// write's cost is its bytes plus its estimated work.
 /// </summary>
 internal sealed class WriteTurns
 {
-    /// <summary>The cost up to which a write needs no turn.</summary>
+    /// <summary>The cost up to which a write bypasses the throttle.</summary>
     public const int Small = 4 << 10;
 
-    /// <summary>One full entry is under way, and the next is ready.</summary>
+    /// <summary>Enough for one full entry in flight, and the next one ready.</summary>
     private const int Capacity = 2 << 20;
 
-    /// <summary>A token's writes above this cost have a lane of their own, so that its other ones pass them.</summary>
+    /// <summary>
+    /// A token's writes above this cost have their own lane, so that its smaller ones can overtake them.
+    /// </summary>
     private const int Large = 128 << 10;
 
     private static readonly TimeSpan _maximumWaitForVoters = TimeSpan.FromMilliseconds(500);
@@ -24,20 +27,20 @@ internal sealed class WriteTurns
     /// <summary>Whether any write may wait for a replica that is down, as those without a leader do.</summary>
     public bool MayWaitForReplicas { get; init; }
 
-    /// <summary>How many writes wait for a turn.</summary>
+    /// <summary>The number of writes that are waiting.</summary>
     public int Waiting => _queue.Waiting;
 
-    /// <summary>Whether a request's write of so many bytes needs a turn.</summary>
+    /// <summary>Whether a request's write of the given size must pass the throttle.</summary>
     public static bool IsNeeded(RequestContext request, long bytes) => CostOf(request, bytes) > Small;
 
-    /// <summary>Proposes a transaction on this node, in its turn.</summary>
+    /// <summary>Proposes a transaction on this node, throttled if necessary.</summary>
     public ValueTask<Proposal> ProposeAsync(
         RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
         IsNeeded(request, transaction.Length)
             ? ProposeInTurnAsync(request, transaction, deadline)
             : request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token);
 
-    /// <summary>Has another node, which leads, propose transactions in their turn.</summary>
+    /// <summary>Forwards transactions to the leader, throttled if necessary.</summary>
     public ValueTask<Proposal[]?> ProposeToAsync(
         RequestContext request, Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, Deadline deadline)
     {
@@ -52,11 +55,11 @@ internal sealed class WriteTurns
             : request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.LeftForLeader, deadline.Token);
     }
 
-    /// <summary>Proposes something in its turn.</summary>
+    /// <summary>Waits until the throttle admits a write, and then proposes it.</summary>
     /// <param name="request">The request.</param>
     /// <param name="bytes">How long its transactions are.</param>
-    /// <param name="propose">Proposes them, and must take no further turn.</param>
-    /// <param name="timedOut">Makes the result when the turn does not come in time.</param>
+    /// <param name="propose">Proposes them. It must not enter the throttle again.</param>
+    /// <param name="timedOut">Creates the result for a write that is not admitted in time.</param>
     /// <param name="deadline">How long the request may take.</param>
     /// <param name="waitsForAll">
     /// Whether it may need more than a majority. Such writes have a lane of their own, since they are slow while a
@@ -78,7 +81,7 @@ internal sealed class WriteTurns
         {
             proposing = propose();
 
-            // A write that waits for a voter which is down is committed long since, and must not hold up others.
+            // A write that waits for a voter which is down was committed long ago, and must not block others.
             Task inTurn = MayWaitForReplicas || waitsForAll
                 ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
                 : proposing;
@@ -94,7 +97,9 @@ internal sealed class WriteTurns
 
     private static long CostOf(RequestContext request, long bytes) => bytes + request.Work;
 
-    /// <summary>Keeps a part of the time for the commit: a write that is rejected tells more than one that times out.</summary>
+    /// <summary>
+    /// Leaves part of the time for the commit, because a rejection tells the client more than a timeout does.
+    /// </summary>
     private async ValueTask<bool> EnterAsync(RequestContext request, long cost, bool waitsForAll, Deadline deadline)
     {
         using var wait = Deadline.Start(deadline.Left * 0.75, request.Node.Time);

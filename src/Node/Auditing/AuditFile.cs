@@ -6,14 +6,15 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Auditing;
 
 /// <summary>
-/// A file of lines, each on disk when it is written. It is renamed when it is full, and the oldest of those goes: <c>audit.jsonl</c>
-/// becomes <c>audit.jsonl.1</c>, that becomes <c>audit.jsonl.2</c>, and so on.
+/// The file behind <see cref="AuditLog"/>. Each line is synced to disk as it is written. A full file is rotated:
+/// <c>audit.jsonl</c> becomes <c>audit.jsonl.1</c>, that becomes <c>audit.jsonl.2</c>, and so on, and the oldest is
+/// deleted.
 /// </summary>
 /// <param name="path">The file, as a full path.</param>
-/// <param name="size">At how many bytes it is full.</param>
+/// <param name="size">The size in bytes at which the file is rotated.</param>
 internal sealed class AuditFile(string path, long size) : IDisposable
 {
-    /// <summary>How many full ones stay.</summary>
+    /// <summary>How many rotated files are retained.</summary>
     public const int Old = 9;
 
     private SafeFileHandle? _file;
@@ -22,9 +23,9 @@ internal sealed class AuditFile(string path, long size) : IDisposable
     /// <summary>The file.</summary>
     public string Path => path;
 
-    /// <summary>Opens it, so that what is wrong with it is known.</summary>
+    /// <summary>Opens the file unless it is open. Call it early to detect a bad path before the first write.</summary>
     /// <exception cref="IOException">It can't be opened.</exception>
-    /// <exception cref="UnauthorizedAccessException">It may not be.</exception>
+    /// <exception cref="UnauthorizedAccessException">The process lacks the permission.</exception>
     public void Open()
     {
         if (_file is not null)
@@ -48,7 +49,7 @@ internal sealed class AuditFile(string path, long size) : IDisposable
         };
         if (!OperatingSystem.IsWindows())
         {
-            // Who acted from where is not for everybody.
+            // The file shows who acted from which address, so other users must not read it.
             how.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         }
 
@@ -68,15 +69,15 @@ internal sealed class AuditFile(string path, long size) : IDisposable
             Span<byte> last = [0];
             if (RandomAccess.Read(_file, last, _end - 1) == 1 && last[0] != (byte)'\n')
             {
-                // A crash or a full disk left a part of a line: the next one must not hang on it.
+                // A crash or a full disk left an incomplete line. End it, so that the next line is not joined to it.
                 Append("\n"u8);
             }
         }
     }
 
     /// <summary>Writes a line, and returns when it is on disk.</summary>
-    /// <param name="line">The line, its end with it.</param>
-    /// <exception cref="IOException">It is not, or not for certain.</exception>
+    /// <param name="line">The line, including its newline.</param>
+    /// <exception cref="IOException">The line may not be on disk.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public void Write(ReadOnlySpan<byte> line)
     {
@@ -93,7 +94,7 @@ internal sealed class AuditFile(string path, long size) : IDisposable
         }
         catch
         {
-            // What the file holds now is looked at when it is opened again.
+            // The file's content is uncertain now. The next write reopens it and checks its end.
             Dispose();
             throw;
         }

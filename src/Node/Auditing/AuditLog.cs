@@ -9,16 +9,17 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Auditing;
 
 /// <summary>
-/// Who asked this node for what, and what came of it. An action is written before it is begun and again when it is over: one that
-/// can't be written is not begun, and one that has no second line was cut off. docs/operate/audit.md has the lines.
+/// Records who requested which administrative action on this node, and its outcome. Each action has one line before it
+/// starts and one after it ends. An action whose first line can't be written is not started, and one without a second
+/// line was interrupted. docs/operate/audit.md describes the lines.
 /// </summary>
 /// <param name="path">The file.</param>
-/// <param name="size">At how many bytes it is full.</param>
+/// <param name="size">The size in bytes at which the file is rotated.</param>
 /// <param name="node">The node.</param>
 /// <param name="time">The clock.</param>
 internal sealed class AuditLog(string path, long size, string node, TimeProvider time) : IDisposable
 {
-    /// <summary>What the file is called when nobody says otherwise; it is in the data folder then.</summary>
+    /// <summary>The default name of the file, which is in the data folder.</summary>
     public const string FileName = "audit.jsonl";
 
     private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), size);
@@ -27,25 +28,27 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
     /// <summary>The file.</summary>
     public string Path => _file.Path;
 
-    /// <summary>How often it is written that a token is refused.</summary>
+    /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>
     public Allowance Refusals { get; } = new(100, TimeSpan.FromSeconds(10), time);
 
-    /// <summary>How often it is written that somebody without a good token is refused.</summary>
+    /// <summary>Limits how often a rejected request without a valid token is recorded.</summary>
     public Allowance Strangers { get; } = new(20, TimeSpan.FromMinutes(1), time);
 
-    /// <summary>The log of a node that is told these options.</summary>
+    /// <summary>Creates the audit log of a node with these options.</summary>
     public static AuditLog Of(NodeOptions options, string folder, TimeProvider time) =>
         new(options.AuditLog ?? System.IO.Path.Combine(folder, FileName), options.AuditSize, options.Node, time);
 
-    /// <summary>The log of a data folder that no node uses.</summary>
+    /// <summary>Creates the audit log of a data folder that no running node uses.</summary>
     public static AuditLog Of(string folder, string node) =>
         new(System.IO.Path.Combine(folder, FileName), NodeOptions.DefaultAuditSize, node, TimeProvider.System);
 
-    /// <summary>Writes that an action is asked for.</summary>
+    /// <summary>Records that an action was requested.</summary>
     /// <param name="action">The action.</param>
-    /// <returns>What its end is written with.</returns>
-    /// <exception cref="IOException">It can't be written: the action must not be begun.</exception>
-    /// <exception cref="UnauthorizedAccessException">Likewise.</exception>
+    /// <returns>The entry to pass to <see cref="EndAsync"/>.</returns>
+    /// <exception cref="IOException">The line can't be written, so the action must not be started.</exception>
+    /// <exception cref="UnauthorizedAccessException">
+    /// The file may not be written, so the action must not be started.
+    /// </exception>
     public async ValueTask<AuditEntry> BeginAsync(AuditAction action)
     {
         var entry = NewEntry(action);
@@ -53,12 +56,14 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
         return entry;
     }
 
-    /// <summary>Writes what came of it.</summary>
-    /// <param name="entry">What was begun.</param>
-    /// <param name="outcome">What became of it: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.</param>
-    /// <param name="more">Writes what else there is to say; null for nothing.</param>
+    /// <summary>Records the outcome of an action.</summary>
+    /// <param name="entry">The entry that <see cref="BeginAsync"/> returned.</param>
+    /// <param name="outcome">
+    /// The outcome: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.
+    /// </param>
+    /// <param name="more">Writes additional properties; null for none.</param>
     /// <exception cref="IOException">It can't be written.</exception>
-    /// <exception cref="UnauthorizedAccessException">Likewise.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? more = null) => WriteAsync("outcome", entry, json =>
     {
         json.WriteString("outcome", outcome);
@@ -66,18 +71,18 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
         more?.Invoke(json);
     });
 
-    /// <summary>Writes, in one line, what has happened.</summary>
+    /// <summary>Records a completed action in a single line.</summary>
     /// <exception cref="IOException">It can't be written.</exception>
-    /// <exception cref="UnauthorizedAccessException">Likewise.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public ValueTask NoteAsync(AuditAction action) => WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
 
-    /// <summary>It was done.</summary>
+    /// <summary>The outcome of an action that took effect.</summary>
     public const string Applied = "applied";
 
-    /// <summary>Nothing was done.</summary>
+    /// <summary>The outcome of an action that had no effect.</summary>
     public const string NotApplied = "not-applied";
 
-    /// <summary>Nobody can say.</summary>
+    /// <summary>The outcome of an action that may or may not have taken effect.</summary>
     public const string Unknown = "unknown";
 
     /// <summary>Whether an exception says that a line can't be written.</summary>
@@ -134,17 +139,17 @@ internal sealed class AuditLog(string path, long size, string node, TimeProvider
     }
 }
 
-/// <summary>What somebody asks for.</summary>
-/// <param name="Name">What it is called, as <c>member.add</c>.</param>
-/// <param name="By">Writes who asks, as members of an object.</param>
-/// <param name="Parameters">Writes with what, as members of an object; never a secret.</param>
+/// <summary>An action to record in the audit log.</summary>
+/// <param name="Name">Its name, such as <c>member.add</c>.</param>
+/// <param name="By">Writes the caller's identity as JSON properties.</param>
+/// <param name="Parameters">Writes the action's parameters as JSON properties. They must not include secrets.</param>
 internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Action<Utf8JsonWriter> Parameters)
 {
-    /// <summary>An action of the node itself, by what it was told at its start.</summary>
+    /// <summary>An action that the node takes itself, because of its startup options.</summary>
     public static AuditAction OfNode(string name, Action<Utf8JsonWriter> parameters) =>
         new(name, static json => json.WriteString("node", "itself"), parameters);
 
-    /// <summary>An action of somebody at this machine.</summary>
+    /// <summary>An action of the operating system user who runs this process.</summary>
     public static AuditAction OfUser(string name, Action<Utf8JsonWriter> parameters) => new(
         name,
         static json =>
@@ -168,8 +173,8 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
     });
 }
 
-/// <summary>An action that was begun.</summary>
+/// <summary>An action whose start is recorded in the audit log.</summary>
 /// <param name="Action">The action.</param>
-/// <param name="Id">What its lines have in common.</param>
-/// <param name="BegunAt">When it was begun, on the log's monotonic clock.</param>
+/// <param name="Id">The id that links its two lines.</param>
+/// <param name="BegunAt">When it started, on the log's monotonic clock.</param>
 internal sealed record AuditEntry(AuditAction Action, string Id, long BegunAt);

@@ -19,11 +19,13 @@ internal sealed class BackupChain
     /// </summary>
     public bool SkipsCopies { get; set; }
 
-    /// <summary>What each says of itself.</summary>
+    /// <summary>The header of each file.</summary>
     public ImmutableArray<BackupHeader> Headers { get; }
 
-    /// <summary>Reads what files say of themselves, and sees that each goes on where the one before it ends.</summary>
-    /// <exception cref="BackupException">One is none, or is damaged at its beginning, or something is missing between two.</exception>
+    /// <summary>Reads the headers of the files, and checks that each continues where the previous one ends.</summary>
+    /// <exception cref="BackupException">
+    /// A file is not a backup, its header is damaged, or there is a gap between two files.
+    /// </exception>
     /// <exception cref="IOException">One can't be read.</exception>
     public static BackupChain Read(IEnumerable<string> files)
     {
@@ -44,7 +46,7 @@ internal sealed class BackupChain
         return new BackupChain(all, headers.ToImmutable());
     }
 
-    /// <summary>Checks everything, without putting it together.</summary>
+    /// <summary>Reads and checks all files, without assembling a store.</summary>
     /// <exception cref="BackupException">A file is damaged.</exception>
     public void CheckBytes()
     {
@@ -62,11 +64,11 @@ internal sealed class BackupChain
         }
     }
 
-    /// <summary>Puts the store together, and checks everything on the way; all of it is on the disk afterwards.</summary>
-    /// <param name="folder">Where: a folder that does not exist yet.</param>
+    /// <summary>Assembles the store from the files, checking them on the way, and syncs it to disk.</summary>
+    /// <param name="folder">The target folder, which must not exist yet.</param>
     /// <param name="upTo">The revision to stop at; null for the last one there is.</param>
-    /// <returns>The position at which it stands.</returns>
-    /// <exception cref="BackupException">A file is damaged, or does not hold what it says.</exception>
+    /// <returns>The store's applied position.</returns>
+    /// <exception cref="BackupException">A file is damaged, or does not match its header.</exception>
     /// <exception cref="StorageException">The disk failed, or the files make no store that this version can use.</exception>
     /// <exception cref="IOException">The disk failed.</exception>
     public AppliedPosition Assemble(string folder, long? upTo)
@@ -82,7 +84,8 @@ internal sealed class BackupChain
             var copies = Path.Combine(folder, CopiesFile.Name);
             if (Headers[at].Revision > upTo && File.Exists(copies))
             {
-                // The increment lacks the tables that were dropped behind that revision.
+                // Keep the earlier rows too, because the increment lacks the tables that were dropped after the target
+                // revision.
                 File.Move(copies, Path.Combine(folder, CopiesFile.Earlier));
             }
 
@@ -92,7 +95,7 @@ internal sealed class BackupChain
         return RowStore.PositionOf(folder);
     }
 
-    /// <summary>The place of the last file that is needed up to a revision; null for all revisions.</summary>
+    /// <summary>The index of the last file that is needed to reach a revision; pass null for all revisions.</summary>
     public int LastFor(long? upTo) =>
         Math.Min(Files.Length - 1, Headers.TakeWhile(header => header.Revision < (upTo ?? long.MaxValue)).Count());
 
@@ -121,12 +124,18 @@ internal sealed class BackupChain
                 + $"and {file} builds on {next.Since}";
         }
 
-        return next.Revision < previous.Header.Revision || next.Index < previous.Header.Index
-            ? $"{file} ends at revision {next.Revision}, and {previous.File} before it at {previous.Header.Revision}: name them in their order"
-            // Writes without a leader make no revisions.
-            : next.HasCopies && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt
-                ? $"{file} has older rows of tables without a leader than {previous.File} before it: name them in their order"
-            : null;
+        if (next.Revision < previous.Header.Revision || next.Index < previous.Header.Index)
+        {
+            return $"{file} ends at revision {next.Revision}, and {previous.File} before it at {previous.Header.Revision}: name them in their order";
+        }
+
+        // Writes to tables without a leader create no revisions, so compare the times.
+        if (next.HasCopies && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
+        {
+            return $"{file} has older rows of tables without a leader than {previous.File} before it: name them in their order";
+        }
+
+        return null;
     }
 
     private void Unpack(string folder)
@@ -169,7 +178,7 @@ internal sealed class BackupChain
     private void Apply(string file, string folder, long upTo)
     {
         using var reader = BackupReader.Open(file);
-        // The later one has all rows of tables without a leader.
+        // An increment has all rows of tables without a leader, so it overwrites the earlier file.
         reader.Copies = copies => Open(folder, copies, FileMode.Create);
         using var store = HistoryReplay.Open(folder);
         try

@@ -3,16 +3,18 @@ using RaftCluster.StateMachine.Replay;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>Writes whole backups: of a copy of the rows, or of what the change log holds.</summary>
+/// <summary>
+/// Writes the content of a backup: a full backup from a checkpoint of the rows, or an increment from the change log.
+/// </summary>
 internal static class BackupContent
 {
     /// <summary>Writes a full backup.</summary>
-    /// <param name="writer">Where.</param>
-    /// <param name="header">What it says of itself.</param>
-    /// <param name="folder">The copy's folder, with the header's files.</param>
+    /// <param name="writer">The output.</param>
+    /// <param name="header">The backup's header.</param>
+    /// <param name="folder">The checkpoint's folder, with the files that the header lists.</param>
     /// <param name="token">Ends it early.</param>
-    /// <param name="copies">Where the rows of tables without a leader are; null for none.</param>
-    /// <returns>The SHA-256 of all of it.</returns>
+    /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
+    /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteFullAsync(
         BackupWriter writer, BackupHeader header, string folder, CancellationToken token, BackupCopies? copies = null)
     {
@@ -31,12 +33,12 @@ internal static class BackupContent
     }
 
     /// <summary>Writes an increment.</summary>
-    /// <param name="writer">Where.</param>
-    /// <param name="header">What it says of itself: since a revision that is 0 or still in the view's history.</param>
-    /// <param name="view">A view that stands where the header says.</param>
+    /// <param name="writer">The output.</param>
+    /// <param name="header">The backup's header. Its base revision must be 0 or still in the view's history.</param>
+    /// <param name="view">A view at the header's position.</param>
     /// <param name="token">Ends it early.</param>
-    /// <param name="copies">Where the rows of tables without a leader are; null for none.</param>
-    /// <returns>The SHA-256 of all of it.</returns>
+    /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
+    /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteIncrementAsync(
         BackupWriter writer, BackupHeader header, IRowReader view, CancellationToken token, BackupCopies? copies = null)
     {
@@ -50,7 +52,8 @@ internal static class BackupContent
             {
                 if (walk.Revision <= header.Since)
                 {
-                    // What was kept later is kept since then: this one's time is no later than that of the base.
+                    // This is the base revision. Every outcome that was stored after the base backup has this time or a
+                    // later one.
                     outcomesSince = walk.Time;
                     continue;
                 }

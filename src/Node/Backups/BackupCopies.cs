@@ -1,16 +1,16 @@
 namespace RaftCluster.Node.Backups;
 
-/// <summary>How a backup takes the rows of tables without a leader.</summary>
-/// <param name="IsLocal">Whether fewer copies than a majority will do.</param>
-/// <param name="AsFile">Whether its reader knows format 2 alone.</param>
+/// <summary>How a backup reads the rows of tables without a leader.</summary>
+/// <param name="IsLocal">Whether fewer replicas than a majority are enough.</param>
+/// <param name="AsFile">Whether to write them as a file, because the reader knows only format 2.</param>
 internal readonly record struct CopyBackupOptions(bool IsLocal = false, bool AsFile = false);
 
 /// <summary>The part of a backup that has the rows of tables without a leader.</summary>
 /// <param name="rows">The rows.</param>
-/// <param name="file">The same in a file, for format 2; null to stream them.</param>
+/// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
 internal sealed class BackupCopies(ICopyRows rows, CopiesFile? file) : IDisposable
 {
-    /// <summary>The header with this part in it.</summary>
+    /// <summary>Returns the header with this part added.</summary>
     public BackupHeader AddTo(BackupHeader header) => file is null
         ? header with { Leaderless = rows.Tables }
         : header with { Files = header.Files.IsDefault ? [file.File] : header.Files.Add(file.File) };

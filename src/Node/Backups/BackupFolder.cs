@@ -3,7 +3,9 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>A folder into which a node makes its backups. Others may be in it too: they are left alone.</summary>
+/// <summary>
+/// The folder in which a node stores its scheduled backups. Files of other nodes or histories are ignored.
+/// </summary>
 internal sealed class BackupFolder
 {
     private readonly string _folder;
@@ -14,7 +16,9 @@ internal sealed class BackupFolder
     /// <summary>The newest backup; null for none.</summary>
     public BackupFolderFile? Newest => _files.LastOrDefault();
 
-    /// <summary>The newest full backup and the increments on it, each going on where the one before it ends; empty when there is none.</summary>
+    /// <summary>
+    /// The newest full backup and its increments; empty if there is no full backup, or there is a gap between them.
+    /// </summary>
     public IReadOnlyList<BackupFolderFile> Chain
     {
         get
@@ -27,9 +31,11 @@ internal sealed class BackupFolder
         }
     }
 
-    /// <summary>Opens a folder, makes it when it is missing, and removes what a crash left of this node's backups.</summary>
+    /// <summary>
+    /// Opens a folder, creating it if necessary, and removes this node's unfinished backups that a crash left.
+    /// </summary>
     /// <param name="folder">The folder.</param>
-    /// <param name="owner">Whose backups are meant.</param>
+    /// <param name="owner">The node and history whose backups to list.</param>
     /// <exception cref="IOException">It can't be used.</exception>
     public static BackupFolder Open(string folder, BackupOwner owner)
     {
@@ -37,7 +43,8 @@ internal sealed class BackupFolder
         LocalDisk.Instance.CreateFolder(folder);
         if (!isThere)
         {
-            // All rows are in it. Into one that was there, somebody else may come to fetch them.
+            // Backups contain all rows, so a new folder is private. An existing one keeps its permissions, because
+            // another user may fetch the backups.
             OwnFolder.Keep(folder);
         }
 
@@ -59,7 +66,7 @@ internal sealed class BackupFolder
             [.. files.OrderBy(file => file.Header.CreatedAt).ThenBy(file => file.Header.Index).ThenBy(file => file.Path, StringComparer.Ordinal)]);
     }
 
-    /// <summary>Writes a backup; it has its name when all of it is on the disk.</summary>
+    /// <summary>Writes a backup under a temporary name, and renames it once it is synced.</summary>
     /// <exception cref="IOException">The disk failed; nothing is left of it.</exception>
     public async Task<BackupFolderFile> SaveAsync(PreparedBackup backup, CancellationToken token)
     {
@@ -91,14 +98,14 @@ internal sealed class BackupFolder
         }
     }
 
-    /// <summary>Removes all but so many full backups, and the increments on those that go.</summary>
-    /// <param name="keep">How many full ones stay; at least 1.</param>
+    /// <summary>Removes all but the newest full backups, together with the increments on the removed ones.</summary>
+    /// <param name="keep">The number of full backups to keep; at least 1.</param>
     /// <returns>How many files were removed.</returns>
     public int RemoveOld(int keep)
     {
         var full = _files.Where(file => !file.Header.IsIncrement).ToList();
         var first = full.Count > keep ? _files.IndexOf(full[^keep]) : 0;
-        // The increments first: without its full backup none of them is worth anything.
+        // Delete the increments first, because they are useless without their full backup.
         foreach (var file in _files.Take(first).Reverse())
         {
             LocalDisk.Instance.Delete(file.Path);
@@ -109,7 +116,7 @@ internal sealed class BackupFolder
         return first;
     }
 
-    /// <summary>What a file says of itself; null when it is no backup that this version knows: it is left alone.</summary>
+    /// <summary>Reads a file's header; null if the file is not a backup that this version can read.</summary>
     private static BackupHeader? HeaderOf(string path)
     {
         try
@@ -126,20 +133,20 @@ internal sealed class BackupFolder
 
 /// <summary>A backup in a folder.</summary>
 /// <param name="Path">Its file.</param>
-/// <param name="Header">What it says of itself.</param>
+/// <param name="Header">Its header.</param>
 /// <param name="Bytes">Its length.</param>
 internal sealed record BackupFolderFile(string Path, BackupHeader Header, long Bytes);
 
-/// <summary>Whose backups are meant: those of one node of one history.</summary>
+/// <summary>Identifies the backups of one node in one history.</summary>
 /// <param name="Cluster">The cluster's name.</param>
 /// <param name="ClusterId">The cluster's id.</param>
 /// <param name="Epoch">The history's epoch.</param>
 /// <param name="Node">The node.</param>
 internal sealed record BackupOwner(string Cluster, string ClusterId, int Epoch, string Node)
 {
-    /// <summary>What the names of their files begin with.</summary>
+    /// <summary>The prefix of their file names.</summary>
     public string Prefix => $"{Cluster}-{Node}-e{Epoch}-";
 
-    /// <summary>Whether a backup is one of them.</summary>
+    /// <summary>Whether a backup belongs to this owner.</summary>
     public bool Made(BackupHeader header) => header.ClusterId == ClusterId && header.Epoch == Epoch && header.Node == Node;
 }

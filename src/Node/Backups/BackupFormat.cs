@@ -1,10 +1,11 @@
 namespace RaftCluster.Node.Backups;
 
 /// <summary>
-/// What a backup looks like from outside:
+/// The layout of a backup file:
 /// <code>
-/// backup = "RAFTBKUP", format:u32 (1 to 3), header length:u32, header (JSON), SHA-256 of everything before, part × n,
-/// end part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
+/// backup = "RAFTBKUP", format:u32 (1 to 3), header length:u32, header (JSON), SHA-256 of everything before,
+///          part × n, end
+/// part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
 ///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of what an increment holds
 ///        | 3, length:u32, bytes, SHA-256 of the bytes                           a piece of the rows of tables without a leader
 /// end    = 0, SHA-256 of everything before
@@ -26,7 +27,7 @@ internal static class BackupFormat
     public const int FixedBytes = 8 + 4 + 4;
     public const int MaximumHeader = 64 << 20;
 
-    /// <summary>The most bytes of a piece; the last one of an increment is shorter.</summary>
+    /// <summary>The maximum length of a piece. The last piece of an increment is shorter.</summary>
     public const int PieceBytes = 1 << 20;
 
     public const byte End = 0;
@@ -34,20 +35,20 @@ internal static class BackupFormat
     public const byte Piece = 2;
     public const byte CopiesPiece = 3;
 
-    /// <summary>What backups are called by this program.</summary>
+    /// <summary>The file extension of backups.</summary>
     public const string Suffix = ".raftbackup";
 
-    /// <summary>What stands behind the name of one that is not whole.</summary>
+    /// <summary>The suffix of a backup that is still being written.</summary>
     public const string Unfinished = ".part";
 
     public static ReadOnlySpan<byte> Magic => "RAFTBKUP"u8;
 }
 
-/// <summary>A backup is damaged, or is none, or goes on nothing that is there.</summary>
+/// <summary>A file is damaged, is not a backup, or is an increment whose base is missing.</summary>
 /// <param name="message">What is wrong, and where, in one line.</param>
 /// <param name="exitCode">One of <see cref="ExitCode"/>: <see cref="ExitCode.Usage"/> when nothing is damaged.</param>
 internal sealed class BackupException(string message, int exitCode = ExitCode.Corrupt) : Exception(message)
 {
-    /// <summary>The exit code that says so.</summary>
+    /// <summary>The exit code for this error.</summary>
     public int ExitCode => exitCode;
 }

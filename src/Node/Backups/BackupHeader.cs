@@ -7,16 +7,18 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>What a backup says of itself: docs/internals/formats/backup.md.</summary>
+/// <summary>The JSON header of a backup file, specified in docs/internals/formats/backup.md.</summary>
 internal sealed record BackupHeader
 {
     /// <summary>A backup that needs no other.</summary>
     public const string Full = "full";
 
-    /// <summary>What happened since a revision: it goes on top of a backup that reaches it.</summary>
+    /// <summary>
+    /// A backup of the changes since a revision. It is applied on top of a backup that reaches that revision.
+    /// </summary>
     public const string Increment = "increment";
 
-    /// <summary>The oldest state version that a header states.</summary>
+    /// <summary>The oldest state version that a header records.</summary>
     public const int FirstStatedVersion = 5;
 
     /// <summary><see cref="Full"/> or <see cref="Increment"/>.</summary>
@@ -40,17 +42,17 @@ internal sealed record BackupHeader
     /// <summary>When it was made, by the node's clock.</summary>
     public required DateTimeOffset CreatedAt { get; init; }
 
-    /// <summary>Of an increment: every revision behind this one is in it.</summary>
+    /// <summary>For an increment, the base revision. The increment has all later revisions.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? Since { get; init; }
 
-    /// <summary>The revision that is reached with it.</summary>
+    /// <summary>The revision that the backup reaches.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The oldest revision that can be read then.</summary>
+    /// <summary>The oldest readable revision at that point.</summary>
     public required long OldestRevision { get; init; }
 
-    /// <summary>The index of the log entry at which it stands.</summary>
+    /// <summary>The index of the last applied log entry.</summary>
     public required long Index { get; init; }
 
     /// <summary>That entry's term.</summary>
@@ -65,29 +67,32 @@ internal sealed record BackupHeader
     public int StateVersion { get; init; }
 
     /// <summary>
-    /// The name of <see cref="CurrentTerm"/> in a file with a <see cref="StateVersion"/>. Nodes of 0.2.0 refuse a
-    /// header without the old name. Its clients don't read it, so they still save the backup.
+    /// The name of <see cref="CurrentTerm"/> in a file with a <see cref="StateVersion"/>. This makes nodes of 0.2.0
+    /// reject the backup, because they require the old name. Clients of 0.2.0 don't read it, so they can still save the
+    /// backup.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long NodeTerm { get; init; }
 
-    /// <summary>The history's time there, in microseconds since 1970 (UTC).</summary>
+    /// <summary>The history's time at that entry, in microseconds since 1970 (UTC).</summary>
     public required long Time { get; init; }
 
-    /// <summary>The state hash there: 32 hexadecimal digits.</summary>
+    /// <summary>The state hash at that entry: 32 hexadecimal digits.</summary>
     public required string StateHash { get; init; }
 
-    /// <summary>The members then.</summary>
+    /// <summary>The members at the time of the backup.</summary>
     public required ImmutableArray<BackupMember> Members { get; init; }
 
     /// <summary>
-    /// Of a full one: the store's files, in the order in which they follow. In format 2 the rows of tables without a
-    /// leader, last.
+    /// For a full backup, the store's files, in the order in which they follow. In format 2 the last file has the rows
+    /// of tables without a leader.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ImmutableArray<BackupFile> Files { get; init; }
 
-    /// <summary>The tables without a leader whose rows follow in pieces, each by the revision that made it.</summary>
+    /// <summary>
+    /// The tables without a leader whose rows follow in pieces, each identified by the revision that created it.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ImmutableArray<long> Leaderless { get; init; }
 
@@ -99,7 +104,7 @@ internal sealed record BackupHeader
     [JsonIgnore]
     public bool HasCopies => Format > BackupFormat.Plain;
 
-    /// <summary>The oldest format that has all of it.</summary>
+    /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
     public int Format => this switch
     {
@@ -112,12 +117,12 @@ internal sealed record BackupHeader
     [JsonIgnore]
     public bool IsIncrement => Kind == Increment;
 
-    /// <summary>The position at which it stands.</summary>
+    /// <summary>The applied position that the backup reaches.</summary>
     [JsonIgnore]
     public AppliedPosition Position => new(
         Index, Term, Revision, UInt128.Parse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), Time);
 
-    /// <summary>The header with a position in it.</summary>
+    /// <summary>Returns the header with a position filled in.</summary>
     public BackupHeader At(in AppliedPosition position, long oldestRevision) => this with
     {
         Revision = position.Revision,
@@ -129,13 +134,13 @@ internal sealed record BackupHeader
         StateHash = position.StateHash.ToString(),
     };
 
-    /// <summary>As it stands in the file.</summary>
+    /// <summary>Serializes the header for the file.</summary>
     public byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(
         StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
         BackupJson.Default.BackupHeader);
 
     /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
-    /// <exception cref="JsonException">It is not that.</exception>
+    /// <exception cref="JsonException">The header is invalid.</exception>
     public static BackupHeader Read(ReadOnlySpan<byte> json)
     {
         var header = JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");

@@ -7,13 +7,17 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>Makes backups of this node's rows into a folder, from time to time, and removes old ones.</summary>
+/// <summary>
+/// The background task that writes this node's scheduled backups into a folder, and removes old ones.
+/// </summary>
 internal sealed partial class BackupKeeper : IAsyncDisposable
 {
-    /// <summary>How long after a failure it is tried again, at most.</summary>
+    /// <summary>The maximum delay before a failed backup is retried.</summary>
     private static readonly TimeSpan _longestPause = TimeSpan.FromMinutes(1);
 
-    /// <summary>How long a backup waits until this copy has everything. A new replica may be sent all rows first.</summary>
+    /// <summary>
+    /// How long a backup waits for this replica to catch up. A new replica may first need a snapshot.
+    /// </summary>
     private static readonly TimeSpan _readIndexTimeout = TimeSpan.FromSeconds(30);
 
     private readonly BackupSource _source;
@@ -33,7 +37,7 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
             "scheduled backups", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
     }
 
-    /// <summary>Starts it. Each backup is written to the audit log; null for nowhere.</summary>
+    /// <summary>Starts the task. Each backup is recorded in the audit log, unless that is null.</summary>
     public static BackupKeeper Start(
         BackupSource source, BackupSchedule schedule, IConsensus consensus, AuditLog? audit, TimeProvider time, ILogger log) =>
         new(source, schedule, consensus, audit, time, log);
@@ -88,7 +92,10 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
         }
     }
 
-    /// <summary>What can't be written to the audit log is not done: it is tried again like what fails otherwise.</summary>
+    /// <summary>
+    /// Makes a backup and records it in the audit log. If the record can't be written, no backup is made, and it is
+    /// retried like any other failure.
+    /// </summary>
     private async Task<BackupFolderFile> MakeAuditedAsync(BackupFolder folder, CancellationToken token)
     {
         if (_audit is null)
@@ -123,9 +130,16 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
         await _source.EnterAsync(token).ConfigureAwait(false);
         try
         {
-            using var backup = folder.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments
-                ? _source.PrepareIncrement(chain[^1].Header.Revision, await _source.CopiesAsync(token).ConfigureAwait(false), out _) ?? await _source.PrepareFullAsync(token).ConfigureAwait(false)
-                : await _source.PrepareFullAsync(token).ConfigureAwait(false);
+            PreparedBackup? increment = null;
+            if (folder.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
+            {
+                var since = chain[^1].Header.Revision;
+                var leaderlessRows = await _source.CopiesAsync(token).ConfigureAwait(false);
+                increment = _source.PrepareIncrement(since, leaderlessRows, out _);
+            }
+
+            // Make a full backup if one is due, or if the history does not allow an increment.
+            using var backup = increment ?? await _source.PrepareFullAsync(token).ConfigureAwait(false);
             return await folder.SaveAsync(backup, token).ConfigureAwait(false);
         }
         finally
@@ -134,8 +148,8 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
         }
     }
 
-    /// <summary>Proves that this copy has everything that was acknowledged by now, as whoever asks for a backup is promised.</summary>
-    /// <exception cref="IOException">It can't.</exception>
+    /// <summary>Waits until this replica has every write acknowledged so far, as a backup must.</summary>
+    /// <exception cref="IOException">That can't be confirmed.</exception>
     private async Task WaitForReadIndexAsync(CancellationToken token)
     {
         if (_consensus.Leadership.IsRebuilding)
@@ -161,7 +175,7 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
         }
     }
 
-    /// <summary>How long the next backup can wait.</summary>
+    /// <summary>The time until the next backup is due.</summary>
     private TimeSpan Until(BackupFolderFile? newest)
     {
         if (newest is null)
@@ -169,7 +183,7 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
             return TimeSpan.Zero;
         }
 
-        // A clock that was set back must not put it off.
+        // If the clock was set back, the backup is due at once.
         var age = _time.GetUtcNow() - newest.Header.CreatedAt;
         return age < TimeSpan.Zero || age >= _schedule.Every ? TimeSpan.Zero : _schedule.Every - age;
     }
@@ -185,15 +199,15 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
 }
 
 /// <summary>When backups are made, and how many are kept.</summary>
-/// <param name="Folder">Where they go.</param>
-/// <param name="Every">How long from one to the next.</param>
-/// <param name="Keep">How many full ones are kept, with the increments on them.</param>
-/// <param name="Increments">How many increments follow on each full one.</param>
+/// <param name="Folder">The target folder.</param>
+/// <param name="Every">The interval between backups.</param>
+/// <param name="Keep">How many full backups are retained, each with its increments.</param>
+/// <param name="Increments">How many incremental backups follow each full one.</param>
 internal sealed record BackupSchedule(string Folder, TimeSpan Every, int Keep, int Increments);
 
-/// <summary>How the backups of a node are.</summary>
-/// <param name="Folder">Where they go.</param>
+/// <summary>The status of a node's scheduled backups.</summary>
+/// <param name="Folder">The target folder.</param>
 /// <param name="Newest">The newest one; null for none yet.</param>
 /// <param name="Next">When the next one is due; null when that is not known yet.</param>
-/// <param name="Error">Why the last try failed; null when it did not.</param>
+/// <param name="Error">Why the last attempt failed; null if it succeeded.</param>
 internal sealed record BackupReport(string Folder, BackupFolderFile? Newest, DateTimeOffset? Next, string? Error);

@@ -5,7 +5,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>Reads a backup from its beginning to its end, and checks all of it on the way.</summary>
+/// <summary>Reads a backup sequentially, and verifies its checksums on the way.</summary>
 internal sealed class BackupReader : IDisposable
 {
     private const int ChunkBytes = 128 << 10;
@@ -19,17 +19,17 @@ internal sealed class BackupReader : IDisposable
 
     private BackupReader(Stream source, string name) => (_source, _name) = (source, name);
 
-    /// <summary>What the backup says of itself.</summary>
+    /// <summary>The backup's header.</summary>
     public BackupHeader Header { get; private set; } = null!;
 
     /// <summary>How many bytes were read.</summary>
     public long At { get; private set; }
 
-    /// <summary>Whether the end was reached, and all is in order.</summary>
+    /// <summary>Whether the end was reached, and its checksum matched.</summary>
     public bool IsAtEnd { get; private set; }
 
     /// <summary>Opens a backup.</summary>
-    /// <exception cref="BackupException">It is none, is damaged, or a newer version made it.</exception>
+    /// <exception cref="BackupException">The file is not a backup, is damaged, or is from a newer version.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
     public static BackupReader Open(string path)
     {
@@ -42,9 +42,9 @@ internal sealed class BackupReader : IDisposable
         return Open(file, path);
     }
 
-    /// <summary>Reads the beginning of a backup, and takes the stream over.</summary>
+    /// <summary>Reads the header of a backup, and takes ownership of the stream.</summary>
     /// <param name="source">The stream.</param>
-    /// <param name="name">What it is called in complaints.</param>
+    /// <param name="name">The backup's name, for error messages.</param>
     public static BackupReader Open(Stream source, string name)
     {
         var reader = new BackupReader(source, name);
@@ -61,7 +61,9 @@ internal sealed class BackupReader : IDisposable
     }
 
     /// <summary>Reads all files of a full backup, and its end.</summary>
-    /// <param name="open">Where a file's bytes go; they are proven to be right only once it is followed by another file, or the end.</param>
+    /// <param name="open">
+    /// Opens the target for a file. Its bytes are verified only after all of them have been written.
+    /// </param>
     public void ReadFiles(Func<BackupFile, Stream> open)
     {
         while (NextPart() is { } kind)
@@ -86,11 +88,11 @@ internal sealed class BackupReader : IDisposable
         }
     }
 
-    /// <summary>Where the rows of tables without a leader go that an increment has.</summary>
+    /// <summary>Opens the target for an increment's rows of tables without a leader.</summary>
     public Func<BackupFile, Stream> Copies { get; set; } = static _ => Stream.Null;
 
-    /// <summary>Reads the next piece of an increment, proven to be right.</summary>
-    /// <returns>Null when there is none, and all is in order.</returns>
+    /// <summary>Reads and verifies the next piece of an increment.</summary>
+    /// <returns>Null at the verified end of the backup.</returns>
     public byte[]? NextPiece()
     {
         var kind = IsAtEnd ? null : NextPart();
@@ -146,7 +148,7 @@ internal sealed class BackupReader : IDisposable
         return piece;
     }
 
-    /// <summary>What is wrong with the backup, and where.</summary>
+    /// <summary>Creates the error for damage at an offset.</summary>
     public BackupException Damage(long at, string what) => new($"{_name} is damaged: byte {at}: {what}");
 
     /// <inheritdoc/>

@@ -9,40 +9,45 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>Makes backups of this node's rows, a few at a time.</summary>
+/// <summary>
+/// Prepares full and incremental backups of this node's rows, for requests and for the schedule, and limits how many
+/// run at once.
+/// </summary>
 public sealed class BackupSource(
     NodeOptions options, History history, IClusterStatus consensus, IStateMachine store, IRowSnapshots copies,
     TimeProvider time) : IDisposable
 {
-    /// <summary>How many may be made at a time.</summary>
+    /// <summary>The maximum number of concurrent backups.</summary>
     public const int AtATime = 2;
 
     private readonly SemaphoreSlim _places = new(AtATime);
 
-    /// <summary>How the backups are that this node makes by itself; null when it makes none.</summary>
+    /// <summary>The status of this node's scheduled backups; null if it has no schedule.</summary>
     internal BackupReport? Report { get; set; }
 
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
     internal Func<bool, CancellationToken, Task<ICopyRows?>>? GatherCopies { get; set; }
 
-    /// <summary>Whose backups are made here.</summary>
+    /// <summary>The node and history that these backups belong to.</summary>
     internal BackupOwner Owner => new(
         options.Cluster, history.ClusterId.ToString("x16", CultureInfo.InvariantCulture), history.Epoch, options.Node);
 
-    /// <summary>Counts a backup in; false when enough are being made. Whoever is in calls <see cref="Leave"/>.</summary>
+    /// <summary>
+    /// Acquires a backup slot; false if all are in use. On success the caller must call <see cref="Leave"/>.
+    /// </summary>
     public bool TryEnter() => _places.Wait(0, CancellationToken.None);
 
-    /// <summary>Waits for a place.</summary>
+    /// <summary>Waits for a backup slot.</summary>
     public Task EnterAsync(CancellationToken token) => _places.WaitAsync(token);
 
-    /// <summary>Counts a backup out.</summary>
+    /// <summary>Releases a backup slot.</summary>
     public void Leave() => _places.Release();
 
     /// <inheritdoc/>
     public void Dispose() => _places.Dispose();
 
-    /// <summary>Takes what a full backup is made of.</summary>
-    /// <exception cref="StorageException">It can't be had.</exception>
+    /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
+    /// <exception cref="StorageException">The checkpoint failed.</exception>
     internal async Task<PreparedBackup> PrepareFullAsync(CancellationToken token, CopyBackupOptions how = default)
     {
         var copy = await copies.TakeCopyAsync(token).ConfigureAwait(false);
@@ -66,17 +71,25 @@ public sealed class BackupSource(
         }
     }
 
-    /// <summary>Takes what an increment is made of.</summary>
-    /// <param name="since">The revision it goes on: 0, or one that can be read.</param>
-    /// <param name="beside">The rows of tables without a leader, of <see cref="CopiesAsync"/>; they go with the backup.</param>
-    /// <param name="refusal">Why there is none.</param>
+    /// <summary>Takes a view, and prepares an increment up to its revision.</summary>
+    /// <param name="since">The base revision: 0, or one that is still readable.</param>
+    /// <param name="beside">
+    /// The rows of tables without a leader, from <see cref="CopiesAsync"/>. This method takes ownership of them.
+    /// </param>
+    /// <param name="refusal">Why no increment is possible, if the result is null.</param>
     internal PreparedBackup? PrepareIncrement(long since, BackupCopies? beside, out IncrementRefusal? refusal)
     {
         var view = store.Read();
-        refusal = since > view.Position.Revision ? new IncrementRefusal(view.Position.Revision, null)
-            : since < view.OldestRevision && (since > 0 || view.OldestRevision > 1)
-                ? new IncrementRefusal(view.Position.Revision, view.OldestRevision)
-            : null;
+        refusal = null;
+        if (since > view.Position.Revision)
+        {
+            refusal = new IncrementRefusal(view.Position.Revision, null);
+        }
+        else if (since < view.OldestRevision && (since > 0 || view.OldestRevision > 1))
+        {
+            refusal = new IncrementRefusal(view.Position.Revision, view.OldestRevision);
+        }
+
         if (refusal is not null)
         {
             beside?.Dispose();
@@ -90,7 +103,10 @@ public sealed class BackupSource(
             header, copies.CopyRate, new Held(view, beside), (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, beside));
     }
 
-    /// <summary>Gathers the rows of tables without a leader: all of them for an increment too, since they have no common history.</summary>
+    /// <summary>
+    /// Gathers the rows of tables without a leader. Even an increment has all of them, because they have no common
+    /// history.
+    /// </summary>
     /// <returns>Null when there are no such tables.</returns>
     internal async Task<BackupCopies?> CopiesAsync(CancellationToken token, CopyBackupOptions how = default) =>
         GatherCopies is not null && await GatherCopies(how.IsLocal, token).ConfigureAwait(false) is { } rows
@@ -139,7 +155,9 @@ public sealed class BackupSource(
     }
 }
 
-/// <summary>Why there is no increment since a revision.</summary>
-/// <param name="Revision">Where the node stands.</param>
-/// <param name="Oldest">The oldest revision that an increment can go on, when the one asked for was dropped; null when it has not happened.</param>
+/// <summary>Why an increment since a revision is not possible.</summary>
+/// <param name="Revision">The node's revision.</param>
+/// <param name="Oldest">
+/// The oldest possible base revision, if the requested one was compacted; null if the requested one is in the future.
+/// </param>
 internal sealed record IncrementRefusal(long Revision, long? Oldest);

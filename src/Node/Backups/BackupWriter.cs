@@ -8,7 +8,9 @@ namespace RaftCluster.Node.Backups;
 /// <summary>Writes a backup into a stream, part by part, at a bounded rate.</summary>
 internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : IDisposable
 {
-    /// <summary>Small enough to stay out of the large object heap, and below what a rate limiter gives at once.</summary>
+    /// <summary>
+    /// Small enough to stay out of the large object heap, and below what a rate limiter grants at once.
+    /// </summary>
     private const int ChunkBytes = 64 << 10;
 
     private readonly IncrementalHash _all = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -18,7 +20,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// <summary>How many bytes were written.</summary>
     public long Written { get; private set; }
 
-    /// <summary>Writes what the backup says of itself. First of all.</summary>
+    /// <summary>Writes the header. Must be called first.</summary>
     public async ValueTask BeginAsync(BackupHeader header, CancellationToken token)
     {
         var json = header.ToJson();
@@ -58,13 +60,12 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         await WriteAsync(_part.GetHashAndReset(), token).ConfigureAwait(false);
     }
 
-    /// <summary>Writes a piece of what an increment holds.</summary>
+    /// <summary>Writes a piece of an increment's content.</summary>
     public ValueTask PieceAsync(ReadOnlyMemory<byte> piece, CancellationToken token) =>
         PieceAsync(BackupFormat.Piece, piece, token);
 
     /// <summary>
-    /// Writes the rows of tables without a leader. An empty page gives an empty piece, so the reader sees that work
-    /// goes on.
+    /// Writes the rows of tables without a leader. An empty page gives an empty piece, so the reader sees progress.
     /// </summary>
     public async ValueTask CopiesAsync(ICopyRows rows, CancellationToken token)
     {
@@ -93,7 +94,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     }
 
     /// <summary>Ends the backup.</summary>
-    /// <returns>The SHA-256 of all of it.</returns>
+    /// <returns>The SHA-256 of the whole backup.</returns>
     public async ValueTask<byte[]> EndAsync(CancellationToken token)
     {
         await WriteAsync(new byte[] { BackupFormat.End }, token).ConfigureAwait(false);

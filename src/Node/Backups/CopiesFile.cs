@@ -1,20 +1,24 @@
 namespace RaftCluster.Node.Backups;
 
-/// <summary>The rows of tables without a leader, as a file, until a backup of format 2 is written.</summary>
+/// <summary>
+/// A temporary file with the rows of tables without a leader, for a backup of format 2. Disposing it deletes the file.
+/// </summary>
 /// <param name="Path">Where it is.</param>
 /// <param name="Length">Its length in bytes.</param>
 internal sealed record CopiesFile(string Path, long Length) : IDisposable
 {
-    /// <summary>What it is called in a backup.</summary>
+    /// <summary>The file's name in a backup.</summary>
     public const string Name = "leaderless.rows";
 
-    /// <summary>What that of the backup before is called, beside it, when a restore ends within an increment.</summary>
+    /// <summary>
+    /// The name of the previous backup's file, which is kept too when a restore ends within an increment.
+    /// </summary>
     public const string Earlier = "leaderless.earlier";
 
-    /// <summary>What it is called in a data folder that was made of a backup, until the node has taken it over.</summary>
+    /// <summary>The file's name in a restored data folder, until the node has imported it.</summary>
     public const string Restored = "leaderless.restored";
 
-    /// <summary>As the backup's header names it.</summary>
+    /// <summary>The file's entry in the backup's header.</summary>
     public BackupFile File => new(Name, Length);
 
     /// <inheritdoc/>

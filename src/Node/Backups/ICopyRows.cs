@@ -8,16 +8,16 @@ namespace RaftCluster.Node.Backups;
 /// </summary>
 internal interface ICopyRows
 {
-    /// <summary>The tables, each by the revision that made it.</summary>
+    /// <summary>The tables, each identified by the revision that created it.</summary>
     ImmutableArray<long> Tables { get; }
 
     /// <summary>
-    /// Reads the rows, a page at a time. A page may be empty, and is valid until the next is asked for.
+    /// Reads the rows, a page at a time. A page may be empty, and is valid until the next is requested.
     /// </summary>
-    /// <exception cref="IOException">Too few copies answer, or a table was dropped.</exception>
+    /// <exception cref="IOException">Too few replicas respond, or a table was dropped.</exception>
     IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(CancellationToken stop);
 
     /// <summary>Writes all rows into a file in the data folder, for a format that states their length first.</summary>
-    /// <exception cref="IOException">They can't be read, or the disk has no room for them.</exception>
+    /// <exception cref="IOException">They can't be read, or the disk has too little free space for them.</exception>
     Task<CopiesFile> SaveAsync(CancellationToken stop);
 }

@@ -7,7 +7,7 @@ using RaftCluster.StateMachine.Replay;
 namespace RaftCluster.Node.Backups;
 
 /// <summary>
-/// What an increment holds, in bytes, cut into pieces wherever they are full:
+/// Encodes the content of an incremental backup, and cuts it into pieces of a fixed size, regardless of records:
 /// <code>
 /// content     = (transaction | outcome | progress) × n, the first outcome that is still kept
 /// transaction = 1, revision, term, index, time, changes:u32, change × changes
@@ -18,8 +18,8 @@ namespace RaftCluster.Node.Backups;
 /// progress    = 5, part:u8, name length:u16, name, record length:u32, record     behind all transactions
 /// first       = 3, time, key length:u16, key   or   4: none is kept any more
 /// </code>
-/// Of a key that is longer than 65,534 bytes, the length is that number plus 1, and length:u32 follows.
-/// Numbers are little-endian, and signed 64-bit where nothing else is said.
+/// For a key of more than 65,534 bytes, the length is 65,535 and the real length:u32 follows.
+/// Numbers are little-endian, and signed 64-bit unless noted.
 /// </summary>
 internal sealed class IncrementEncoder
 {
@@ -35,7 +35,7 @@ internal sealed class IncrementEncoder
     /// <summary>Takes the next full piece, if there is one; valid until something is added.</summary>
     public bool TryTake(out ReadOnlyMemory<byte> piece) => TryTake(BackupFormat.PieceBytes, out piece);
 
-    /// <summary>Takes what is left at the end.</summary>
+    /// <summary>Takes the next piece at the end, even if it is not full.</summary>
     public bool TryTakeLast(out ReadOnlyMemory<byte> piece) =>
         TryTake(Math.Clamp(_buffer.WrittenCount - _taken, 1, BackupFormat.PieceBytes), out piece);
 
@@ -76,7 +76,7 @@ internal sealed class IncrementEncoder
         }
     }
 
-    /// <summary>Adds that all rows of a range were removed together.</summary>
+    /// <summary>Adds the clearing of a range.</summary>
     public void Add(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, TableSize size)
     {
         Forget();
@@ -89,7 +89,7 @@ internal sealed class IncrementEncoder
         I64(size.Bytes);
     }
 
-    /// <summary>Adds an outcome that is kept under an idempotency key.</summary>
+    /// <summary>Adds an outcome that is stored under an idempotency key.</summary>
     public void Add(in KeptOutcomeRecord outcome)
     {
         Forget();
@@ -111,7 +111,7 @@ internal sealed class IncrementEncoder
         _buffer.Write(record);
     }
 
-    /// <summary>Adds, at the end, which outcome is the first that is still kept.</summary>
+    /// <summary>Ends the content with the oldest outcome that is still stored.</summary>
     public void End(KeptOutcomeRecord? first)
     {
         Forget();
@@ -136,7 +136,7 @@ internal sealed class IncrementEncoder
         return true;
     }
 
-    /// <summary>What was taken makes room.</summary>
+    /// <summary>Removes the pieces that were taken from the buffer.</summary>
     private void Forget()
     {
         if (_taken == 0)

@@ -5,14 +5,18 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Backups;
 
-/// <summary>Reads what <see cref="IncrementEncoder"/> wrote, and applies it to a store, or only checks that it is whole.</summary>
+/// <summary>
+/// Reads what <see cref="IncrementEncoder"/> wrote, and applies it to a store, or only checks that it is complete.
+/// </summary>
 internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target, long upTo = long.MaxValue)
 {
     private byte[] _piece = [];
     private int _at;
 
-    /// <summary>Goes through all of it, and applies it up to the revision where it is to stop.</summary>
-    /// <exception cref="BackupException">It is damaged, or does not go on what the store holds.</exception>
+    /// <summary>Reads the whole increment, and applies it up to the target revision.</summary>
+    /// <exception cref="BackupException">
+    /// The increment is damaged, or does not continue the store's history.
+    /// </exception>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Run()
     {

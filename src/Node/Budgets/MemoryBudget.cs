@@ -3,17 +3,19 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Budgets;
 
 /// <summary>
-/// A root or a pool in a tree of budgets, which counts bytes or open files. A pool always has its guaranteed share, and
-/// borrows the rest from what the root has not promised to any pool. Safe from any thread.
+/// Limits the bytes or open files that requests may reserve, so that clients can't exhaust the node. Budgets form a
+/// tree: a root and its pools. A pool always has its guaranteed share, and borrows the rest from what the root has not
+/// promised to any pool. Thread-safe.
 /// </summary>
 /// <remarks>
-/// An owner gets more only while it then holds no more than stays available. So one owner takes at most half of a pool,
-/// a second one half of the rest, and there is something left for the next.
+/// An owner is the caller that a reservation is charged to. An owner gets more only if it then holds no more than
+/// remains available. So one owner takes at most half of a pool, a second one half of the rest, and something is left
+/// for the next.
 /// </remarks>
 internal sealed class MemoryBudget
 {
     /// <summary>
-    /// The owner that all callers without a token share, where nodes ask for tokens. It gets an eighth.
+    /// The owner that all callers without a token share, on nodes that require tokens. It gets an eighth of a pool.
     /// </summary>
     public const string Anonymous = "";
 
@@ -32,7 +34,7 @@ internal sealed class MemoryBudget
     /// <summary>In a root: the sum of each pool's guarantee or use, whichever is larger.</summary>
     private long _promised;
 
-    /// <summary>Makes a root. One without pools is a budget by itself.</summary>
+    /// <summary>Creates a root. A root without pools can be used as a budget directly.</summary>
     public MemoryBudget(string name, long maximum, BudgetUnit unit = BudgetUnit.Bytes)
         : this(null, name, maximum, maximum, unit)
     {
@@ -54,16 +56,18 @@ internal sealed class MemoryBudget
     /// <summary>What it counts.</summary>
     public BudgetUnit Unit { get; }
 
-    /// <summary>What it has, whatever the other pools use.</summary>
+    /// <summary>The amount that it can always reserve, whatever the other pools use.</summary>
     public long Guaranteed { get; }
 
-    /// <summary>What it has at most.</summary>
+    /// <summary>The configured maximum.</summary>
     public long Maximum { get; }
 
-    /// <summary>While so much stays available, a token may hold more than its share.</summary>
+    /// <summary>While at least this much remains available, a token may hold more than its share.</summary>
     public long Plenty { get; private init; } = long.MaxValue;
 
-    /// <summary>What it can really have at most: its root may have less than its maximum to lend.</summary>
+    /// <summary>
+    /// The effective maximum, which is lower than <see cref="Maximum"/> if the root can't lend that much.
+    /// </summary>
     public long Limit => _root is null
         ? Maximum
         : Math.Min(Maximum, Guaranteed + _root.Maximum - _root._pools.Sum(static pool => pool.Guaranteed));
@@ -96,10 +100,10 @@ internal sealed class MemoryBudget
     /// <summary>Whether large reservations get nothing more.</summary>
     public bool IsFull => Available <= KeptForSmall;
 
-    /// <summary>Whether somebody waits for it.</summary>
+    /// <summary>Whether a reservation is waiting in its queue.</summary>
     public bool HasWaiters => _waiters.Count > 0;
 
-    /// <summary>What large reservations must leave, so that small ones go on beside them.</summary>
+    /// <summary>The amount that large reservations must leave free, so that small ones still succeed.</summary>
     public long KeptForSmall => Unit == BudgetUnit.Bytes ? Guaranteed / 4 : 0;
 
     /// <summary>Adds a pool to a root, before anything is reserved.</summary>
@@ -120,7 +124,7 @@ internal sealed class MemoryBudget
     /// <summary>The largest reservation that an owner gets from an empty tree without overdrawing it.</summary>
     public long LargestFor(string? owner) => Math.Min(Limit - KeptForSmall, Limit / (1 + WeightOf(owner)));
 
-    /// <summary>Makes an empty reservation, which can grow.</summary>
+    /// <summary>Creates an empty reservation, which can grow.</summary>
     /// <param name="owner">Whose share it counts against; null for no limit but the pool's.</param>
     public Reservation Open(string? owner = null) => new(this, owner);
 
@@ -140,7 +144,10 @@ internal sealed class MemoryBudget
         return reservation;
     }
 
-    /// <summary>Whether an amount would be granted now, if need be alone. It only counts a rejection.</summary>
+    /// <summary>
+    /// Whether an amount would be granted now, under <see cref="Admission.OrAlone"/>. It reserves nothing, but counts a
+    /// rejection.
+    /// </summary>
     public bool WouldAdmit(long amount, string? owner = null)
     {
         lock (_gate)
@@ -175,7 +182,7 @@ internal sealed class MemoryBudget
         return true;
     }
 
-    /// <summary>Waits in the pool's queue until a reservation has a size.</summary>
+    /// <summary>Waits in the pool's queue until the reservation can be resized to the amount.</summary>
     internal async ValueTask ResizeAsync(Reservation reservation, long amount, CancellationToken cancellation)
     {
         var waiter = new LinkedListNode<Waiter>(new Waiter(reservation, amount));
@@ -185,7 +192,8 @@ internal sealed class MemoryBudget
             GrantWaiters();
         }
 
-        // A caller without any time to wait has still got what was available.
+        // Register only after the first attempt, so that a caller whose token is already cancelled still gets what is
+        // available.
         await using (cancellation.Register(() => Cancel(waiter, cancellation)).ConfigureAwait(false))
         {
             await waiter.Value.Granted.Task.ConfigureAwait(false);
@@ -213,6 +221,8 @@ internal sealed class MemoryBudget
         var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
         if (owner is not null)
         {
+            // The owner's share does not apply to its only reservation, if that is small, counts files or may go alone,
+            // nor while the pool has plenty left.
             var others = _owners.GetValueOrDefault(owner) - held;
             var isFirst = others == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= Small);
             var isPlenty = owner != Anonymous && left >= Plenty;
@@ -248,7 +258,9 @@ internal sealed class MemoryBudget
         }
     }
 
-    /// <summary>What one pool gives back another may borrow, so this looks at the whole tree.</summary>
+    /// <summary>
+    /// Grants waiting reservations in all pools, because one pool may borrow what another has released.
+    /// </summary>
     private void GrantWaiters()
     {
         GrantOwnWaiters();
@@ -263,7 +275,8 @@ internal sealed class MemoryBudget
 
     private void GrantOwnWaiters()
     {
-        // Large waiters keep their order, or the largest would starve. One at its owner's limit holds up nobody.
+        // Large waiters are granted in order, or the largest would starve. A waiter that only exceeds its owner's share
+        // does not block the others.
         var isBlocked = false;
         var node = _waiters.First;
         while (node is not null)

@@ -2,25 +2,30 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Budgets;
 
-/// <summary>The table of a node's pools of memory and open files. Whatever a client can multiply is in one.</summary>
+/// <summary>
+/// Defines all of a node's pools of memory and open files, and their sizes. Every resource whose use grows with what
+/// clients do is charged to one of them.
+/// </summary>
 internal sealed class NodeBudgets
 {
-    /// <summary>What the server holds for a connection with one short request.</summary>
+    /// <summary>The memory that the server uses for a connection with one short request.</summary>
     public const int ConnectionBytes = 24 << 10;
 
     private const long MiB = 1 << 20;
     private const int SmallestCrowd = 16;
 
-    /// <summary>The guarantees of memory are stated in so many parts of the root. About half are promised.</summary>
+    /// <summary>
+    /// Guaranteed shares are specified in this many parts of the root. About half of them are promised to pools.
+    /// </summary>
     private const int Parts = 128;
 
-    /// <summary>Makes the budgets of a node with this process's memory and plenty of files.</summary>
+    /// <summary>Creates the budgets for this process's memory and a generous file limit.</summary>
     public NodeBudgets()
         : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768)
     {
     }
 
-    /// <summary>Makes the budgets of a node.</summary>
+    /// <summary>Creates the budgets of a node.</summary>
     /// <param name="plan">How its heap is divided.</param>
     /// <param name="files">How many files it may have open.</param>
     /// <param name="clientConnections">How many of them are for the connections of clients.</param>
@@ -52,13 +57,14 @@ internal sealed class NodeBudgets
         // The other files are for the connections of peers, the log and the store.
         var outgoing = Math.Max(4, files / 8);
 
-        // Both kinds of clients' sockets borrow from one part, so together they leave places for new connections.
+        // Both pools of client sockets borrow from one amount, so together they leave slots free for new connections.
         var reserve = clientConnections / 32;
         var held = clientConnections - (2 * reserve);
         Crowd = Math.Max(SmallestCrowd, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
         var busy = Math.Max(1, Math.Min(held - Crowd, BusyConnections.Maximum / ConnectionBytes));
 
-        // An application with one token may use nearly all sockets. Every caller needs busy ones, so more stay.
+        // An application with one token may use nearly all sockets. Every caller needs busy sockets, so more of those
+        // are kept free.
         Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
         ClientSockets = Files.AddPool("client-sockets", reserve, held, plenty: Math.Max(1, held / 64));
         BusySockets = Files.AddPool("busy-sockets", reserve, busy, plenty: Math.Max(1, busy / 8));
@@ -73,12 +79,12 @@ internal sealed class NodeBudgets
     /// <summary>The root of all pools of memory.</summary>
     public MemoryBudget Memory { get; }
 
-    /// <summary>What the server holds for each connection of a client.</summary>
+    /// <summary>The server's memory for each client connection.</summary>
     public MemoryBudget Connections { get; }
 
     /// <summary>
-    /// The same for those in <see cref="BusySockets"/>, which bounds it. They can't be closed to make room, so they
-    /// must not use up <see cref="Connections"/>.
+    /// The server's memory for the connections in <see cref="BusySockets"/>, which bounds this pool. They can't be
+    /// closed for new connections, so they must not use up <see cref="Connections"/>.
     /// </summary>
     public MemoryBudget BusyConnections { get; }
 
@@ -88,7 +94,7 @@ internal sealed class NodeBudgets
     /// <summary>What the server has received from clients, and no request has read yet.</summary>
     public MemoryBudget UnreadInput { get; }
 
-    /// <summary>Short requests that are open together on an HTTP/2 connection.</summary>
+    /// <summary>Concurrent short requests on an HTTP/2 connection.</summary>
     public MemoryBudget Requests { get; }
 
     /// <summary>Requests that stay open: streams, feeds, long polls, WebSockets, waiters.</summary>
@@ -106,13 +112,13 @@ internal sealed class NodeBudgets
     /// <summary>Rows that waiting reads and transactions hold.</summary>
     public MemoryBudget WaitingRows { get; }
 
-    /// <summary>Events of the change feed that readers have not taken yet.</summary>
+    /// <summary>Events of the change feed that readers have not consumed yet.</summary>
     public MemoryBudget FeedEvents { get; }
 
-    /// <summary>Long rows without a leader that requests work on.</summary>
+    /// <summary>Large rows of tables without a leader that requests are working on.</summary>
     public MemoryBudget LeaderlessRecords { get; }
 
-    /// <summary>Requests that wait to be sent to other replicas of rows without a leader.</summary>
+    /// <summary>Requests that wait to be sent to other replicas of tables without a leader.</summary>
     public MemoryBudget ReplicaQueues { get; }
 
     /// <summary>Rows that are gathered while tables are copied from another site.</summary>
@@ -130,13 +136,13 @@ internal sealed class NodeBudgets
     /// <summary>Messages that editors have not read yet.</summary>
     public MemoryBudget EditorMessages { get; }
 
-    /// <summary>Beyond so many connections of clients, busy ones count against their callers' shares.</summary>
+    /// <summary>With more client connections than this, busy ones count against their callers' shares.</summary>
     public long Crowd { get; }
 
     /// <summary>The root of all pools of open files.</summary>
     public MemoryBudget Files { get; }
 
-    /// <summary>Connections that a request keeps, because it stays open.</summary>
+    /// <summary>Connections that carry a long-lived request.</summary>
     public MemoryBudget ClientSockets { get; }
 
     /// <summary>Connections with a short request under way. They count only while the port is crowded.</summary>

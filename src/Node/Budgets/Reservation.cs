@@ -13,29 +13,29 @@ internal enum Admission
     OrAlone,
 
     /// <summary>
-    /// Always. This is for bytes that are in memory already; others are rejected until they are gone.
+    /// Always. This is for bytes that are in memory already; other reservations are rejected until those are released.
     /// </summary>
     Always,
 }
 
 /// <summary>
-/// A part of a <see cref="MemoryBudget"/>, held until it is disposed. It may be disposed twice, and used again after
-/// that. One task at a time may change its size.
+/// An amount reserved from a <see cref="MemoryBudget"/> until it is disposed. It may be disposed twice, and used again
+/// after that. Only one task at a time may change its size.
 /// </summary>
 /// <param name="pool">The pool.</param>
-/// <param name="owner">Whose share it counts against; null for nobody's.</param>
+/// <param name="owner">The owner whose share it counts against; null for none.</param>
 internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposable
 {
     /// <summary>The pool.</summary>
     public MemoryBudget Pool => pool;
 
-    /// <summary>Whose share it counts against; null for nobody's.</summary>
+    /// <summary>The owner whose share it counts against; null for none.</summary>
     public string? Owner => owner;
 
     /// <summary>Its size. Only the pool sets it, under its lock.</summary>
     public long Amount { get; internal set; }
 
-    /// <summary>Sets its size. When that is rejected it keeps what it has. Shrinking always succeeds.</summary>
+    /// <summary>Sets its size. If that is rejected, the size is unchanged. Shrinking always succeeds.</summary>
     public bool TryResize(long amount, Admission admission = Admission.Strict) =>
         amount == Amount || pool.TryResize(this, amount, admission);
 
@@ -46,8 +46,8 @@ internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposabl
     public void Resize(long amount) => _ = TryResize(amount, Admission.Always);
 
     /// <summary>
-    /// Waits until it has a size, admitted as <see cref="Admission.OrAlone"/>. Wait with an empty reservation where you
-    /// can: two tasks that each hold a part and wait for more may block each other.
+    /// Waits until it can be resized, admitted as <see cref="Admission.OrAlone"/>. Prefer to wait with an empty
+    /// reservation: two tasks that each hold some memory and wait for more may block each other.
     /// </summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled, and the size is as before.</exception>
     public ValueTask ResizeAsync(long amount, CancellationToken cancellation)
@@ -61,6 +61,6 @@ internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposabl
         return default;
     }
 
-    /// <summary>Gives everything back.</summary>
+    /// <summary>Releases the whole amount.</summary>
     public void Dispose() => Resize(0);
 }

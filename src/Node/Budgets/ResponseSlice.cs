@@ -1,21 +1,23 @@
 namespace RaftCluster.Node.Budgets;
 
 /// <summary>
-/// The unsent part of a response that goes out in slices: a list, or a feed. Its writer asks before each row, ends the
-/// slice when the budget has nothing for it, and gives all back once the client has read the slice. So it never waits
-/// while it holds memory. For one task.
+/// Reserves memory for the unsent part (slice) of a long response, such as a list or a feed. The writer reserves before
+/// each row, ends the slice when the budget rejects that, and releases everything once the client has read the slice.
+/// So it never waits for memory while it holds some. Not thread-safe.
 /// </summary>
 /// <param name="pool">The budget.</param>
 /// <param name="owner">Whose share it counts against.</param>
 internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposable
 {
-    /// <summary>A response up to this length is part of what each open request is charged anyway.</summary>
+    /// <summary>
+    /// A response up to this length needs no reservation: the fixed charge for each open request covers it.
+    /// </summary>
     public const int Free = 8 << 10;
 
-    /// <summary>A byte of text takes at most so many bytes in JSON.</summary>
+    /// <summary>The maximum number of bytes that one byte of text takes when escaped in JSON.</summary>
     public const int Escaped = 6;
 
-    /// <summary>It reserves in such steps, not for each row.</summary>
+    /// <summary>The reservation grows in steps of this size, rather than for each row.</summary>
     private const int Step = 16 << 10;
 
     private Reservation? _memory;
@@ -39,11 +41,13 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
         return !LacksMemory;
     }
 
-    /// <summary>Gives back what it has beyond so many bytes.</summary>
+    /// <summary>Shrinks the reservation to at most this many bytes.</summary>
     public void Keep(long bytes) => _memory?.Resize(bytes > Free ? Math.Min(bytes, Reserved) : 0);
 
-    /// <summary>Reserves for the row that got nothing, after the slice before it was sent.</summary>
-    /// <returns>False when no memory came in time.</returns>
+    /// <summary>
+    /// Waits for memory for the row that <see cref="TryAdd"/> rejected. Call it after the previous slice was sent.
+    /// </summary>
+    /// <returns>False if the wait timed out or was cancelled.</returns>
     public async ValueTask<bool> WaitAsync(TimeSpan longest, TimeProvider time, CancellationToken cancellation)
     {
         var wanted = _wanted;

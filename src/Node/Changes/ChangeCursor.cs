@@ -2,16 +2,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Changes;
 
-/// <summary>What there is to do after a slice.</summary>
+/// <summary>What a reader must do after it has read a slice.</summary>
 internal enum FeedStep
 {
-    /// <summary>There is more: send the slice, and go on.</summary>
+    /// <summary>There is more: send the slice, and continue.</summary>
     More,
 
     /// <summary>This is all for now: send it, and wait.</summary>
     AtEnd,
 
-    /// <summary>Recent events were dropped before this reader took them. It may go on from the store.</summary>
+    /// <summary>Recent events were evicted before this reader got them. It may continue from the store.</summary>
     LeftBehind,
 
     /// <summary>What comes next is not in the history any more.</summary>
@@ -19,12 +19,13 @@ internal enum FeedStep
 }
 
 /// <summary>
-/// Yields every change that a filter wants, in order and once. It reads the change log until it reaches the end, then
-/// only the revisions that the hub marks, and the change log again when it falls behind. For one reader.
+/// One reader's position in the change feed. It yields every change that passes a filter, in order and once, in slices
+/// of bounded size. It reads the change log until it reaches the end, and then joins the <see cref="ChangeHub"/> and
+/// reads only the revisions that the hub marks as relevant. When it falls behind, it returns to the change log.
 /// </summary>
 internal sealed class ChangeCursor : IDisposable
 {
-    /// <summary>How much of the change log one slice searches, counted by the two costs below.</summary>
+    /// <summary>How much of the change log one slice scans, counted by the two costs below.</summary>
     private const long MostSearched = 8 << 20;
 
     private const int CostOfRecord = 256;
@@ -44,21 +45,21 @@ internal sealed class ChangeCursor : IDisposable
     /// <param name="filter">Which changes.</param>
     /// <param name="next">The first revision, which may be in the future.</param>
     /// <param name="takesEvents">Whether its receiver is an <see cref="IEventReceiver"/>.</param>
-    /// <param name="wake">Called when there may be more, in place of ending <see cref="WaitAsync"/>.</param>
+    /// <param name="wake">Called when there may be more, instead of completing <see cref="WaitAsync"/>.</param>
     public ChangeCursor(ChangeHub hub, ChangeFilter filter, long next, bool takesEvents = false, Action? wake = null)
     {
         (_hub, Keys, Next) = (hub, KeyRange.Prefix(filter.Prefix), next);
         _subscriber = new Subscriber(filter, wake) { ReadsRows = !takesEvents };
     }
 
-    /// <summary>The keys that its reader wants at most: of a removed range it needn't go through the others.</summary>
+    /// <summary>The range of keys that its reader can want. The other keys of a deleted range are skipped.</summary>
     public KeyRange Keys { get; init; }
 
-    /// <summary>The first revision that was not yielded to its end.</summary>
+    /// <summary>The first revision that was not yielded completely.</summary>
     public long Next { get; private set; }
 
     /// <summary>
-    /// How many changes of its transaction came before the last one that was looked at, wanted or not.
+    /// The position of the last inspected change within its transaction, counting filtered changes too.
     /// </summary>
     public long Position { get; private set; }
 
@@ -68,7 +69,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Whether it reads only what the hub marks.</summary>
     public bool IsLive { get; private set; }
 
-    /// <summary>The first revision that the hub marked and that it has not taken; 0 for none.</summary>
+    /// <summary>The first revision that the hub has marked and this cursor has not read; 0 for none.</summary>
     public long FirstMarked => _subscriber.First;
 
     /// <summary>The oldest revision that is kept, after <see cref="FeedStep.Compacted"/>.</summary>
@@ -83,7 +84,7 @@ internal sealed class ChangeCursor : IDisposable
     }
 
     /// <summary>Yields a slice.</summary>
-    /// <param name="receiver">Takes the changes.</param>
+    /// <param name="receiver">Receives the changes.</param>
     /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IChangeReceiver receiver, CancellationToken cancellation)
     {
@@ -91,7 +92,7 @@ internal sealed class ChangeCursor : IDisposable
         return IsLive ? new(ReadMarked(receiver)) : ReadBehindAsync(receiver, cancellation);
     }
 
-    /// <summary>Goes on from the change log, at the beginning of a revision.</summary>
+    /// <summary>Continues from the change log, at the start of a revision.</summary>
     public void MoveTo(long next)
     {
         Part();
@@ -145,7 +146,7 @@ internal sealed class ChangeCursor : IDisposable
 
         if (!_hasJoined)
         {
-            // What is applied between that view and now is still to be read; the hub tells what comes after.
+            // Revisions applied since that view must still be read from the log. The hub marks the later ones.
             _hub.Dropped.Add(this);
             _hub.Join(_subscriber, Next);
             _hasJoined = _keptUp = true;
@@ -157,7 +158,7 @@ internal sealed class ChangeCursor : IDisposable
 
     private FeedStep ReadMarked(IChangeReceiver receiver)
     {
-        // Read first: whatever is of interest up to here is marked by now.
+        // Read this first: every relevant revision up to it is already marked.
         var reached = _hub.Reached;
         if (_subscriber.IsReset)
         {
@@ -254,14 +255,15 @@ internal sealed class ChangeCursor : IDisposable
 
         if (!isWhole)
         {
-            // It was too much at once: for the rest it takes turns with others who are behind.
+            // It was too much for one slice. Read the rest from the change log, in turn with other readers that are
+            // behind.
             Part();
         }
 
         return isWhole ? FeedStep.AtEnd : FeedStep.More;
     }
 
-    /// <summary>Takes a view that has <see cref="Next"/>; null when that revision was dropped.</summary>
+    /// <summary>Opens a view that has <see cref="Next"/>; null when that revision was compacted.</summary>
     private IRowReader? OpenView()
     {
         var view = _keptUp ? _hub.Dropped.Read(Next) : _hub.Store.Read();
@@ -278,7 +280,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>
     /// Yields the revisions from <see cref="Next"/> to a last one, as far as the slice and the view go.
     /// </summary>
-    /// <returns>Whether it came to the end of the last one.</returns>
+    /// <returns>Whether it completed the last revision.</returns>
     private bool Walk(IRowReader view, IChangeReceiver receiver, long last)
     {
         var end = Math.Min(last, view.Position.Revision);
@@ -313,7 +315,9 @@ internal sealed class ChangeCursor : IDisposable
         return Next > last;
     }
 
-    /// <returns>Whether the transaction was yielded to its end; otherwise it notes where to go on.</returns>
+    /// <returns>
+    /// Whether the transaction was yielded completely. Otherwise the position to resume from is saved.
+    /// </returns>
     private bool YieldTransaction(IChangeWalk walk, IChangeReceiver receiver)
     {
         Position = IsInside ? Position : -1;

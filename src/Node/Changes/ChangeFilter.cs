@@ -6,19 +6,25 @@ namespace RaftCluster.Node.Changes;
 /// <summary>Which changes a reader wants.</summary>
 internal sealed class ChangeFilter
 {
-    /// <summary>Their keys begin with a subscription's name, and a piece of a dead letter may have 1 MiB.</summary>
+    /// <summary>
+    /// The system tables of subscriptions. Their keys begin with a subscription's name, and a piece of a dead letter
+    /// may have 1 MiB.
+    /// </summary>
     private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.Dead, SystemTables.SubscriptionInfo);
 
-    /// <summary>Their keys begin with the name of a table or a site, which a prefix matches only by accident.</summary>
+    /// <summary>
+    /// The system tables of sites. Their keys begin with the name of a table or a site, which a prefix matches only by
+    /// accident.
+    /// </summary>
     private static readonly byte[][] _ofSites = NamesOf(
         SystemTables.Versions, SystemTables.Sites, SystemTables.Conflicts, SystemTables.Lineages, SystemTables.Staged);
 
     private readonly byte _operations;
 
-    /// <summary>Wants what meets all of it.</summary>
+    /// <summary>Creates a filter for the changes that meet all conditions.</summary>
     /// <param name="table">The rows' table; null for every table.</param>
     /// <param name="prefix">What their keys begin with; empty for every key.</param>
-    /// <param name="operations">What was done to them; none for anything.</param>
+    /// <param name="operations">The kinds of change; empty for all.</param>
     public ChangeFilter(string? table = null, byte[]? prefix = null, params ReadOnlySpan<ChangeOperation> operations)
     {
         TableName = table;

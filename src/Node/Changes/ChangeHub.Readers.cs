@@ -24,13 +24,13 @@ internal sealed partial class ChangeHub
     /// <summary>Readers that were closed since the node stops.</summary>
     public Tally ClosedStopping { get; } = new();
 
-    /// <summary>Readers that were closed since their token holds no longer.</summary>
+    /// <summary>Readers that were closed because their token is no longer valid.</summary>
     public Tally ClosedRefused { get; } = new();
 
-    /// <summary>A reader begins.</summary>
+    /// <summary>Registers a reader.</summary>
     public void Add(Feed feed) => _feeds.TryAdd(feed, 0);
 
-    /// <summary>A reader ends.</summary>
+    /// <summary>Unregisters a reader.</summary>
     public void Remove(Feed feed) => _feeds.TryRemove(feed, out _);
 
     /// <summary>Counts a reader in; false when there are too many already.</summary>

@@ -6,13 +6,13 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// Reads what is applied once for all readers that have come to the end of the change log, beside the apply loop, which
-/// knows nothing of it: finds out whom a transaction concerns, makes its event if it concerns anybody, keeps it for a
-/// while, and wakes those readers and no others.
+/// Reads the applied changes once for all readers that have reached the end of the change log. For each transaction it
+/// finds the interested readers, renders the event if any needs it, caches it for a while, and wakes only those
+/// readers. It runs as its own task, so the apply loop knows nothing of it.
 /// </summary>
 internal sealed partial class ChangeHub : IAsyncDisposable
 {
-    /// <summary>How much is read under one view.</summary>
+    /// <summary>The maximum number of transactions that are read from one view.</summary>
     private const int MostInBatch = 512;
 
     private const long MostBytesInBatch = 1 << 20;
@@ -28,21 +28,22 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly Task _running;
     private TaskCompletionSource _joined = New();
 
-    // Nobody listens, and nothing is being passed on: the next reader may begin wherever it likes.
+    // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
     private bool _rests;
 
-    // Under the lock; read without it by the one task that sets it while it does not rest. reached ≤ matched.
+    // Written under the lock. The hub's task reads them without it, because only it writes them unless idle. reached ≤
+    // matched.
     private long _matched;
     private long _reached;
     private long _batch = 1;
     private long _pass;
 
-    /// <summary>Starts it. It does nothing while nobody reads.</summary>
-    /// <param name="consensus">Tells when more is applied.</param>
-    /// <param name="store">What is applied.</param>
-    /// <param name="limits">What readers may take.</param>
+    /// <summary>Starts the hub. It does nothing while there is no reader.</summary>
+    /// <param name="consensus">Signals when more is applied.</param>
+    /// <param name="store">The rows and the change log.</param>
+    /// <param name="limits">The limits for readers.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="mark">What stands behind a revision in a cursor.</param>
+    /// <param name="mark">The suffix of a revision in a cursor, which identifies the history.</param>
     public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string mark = "")
     {
         (_consensus, Store, Limits, Time, Mark) = (consensus, store, limits, time, mark);
@@ -58,16 +59,16 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>The rows and the change log.</summary>
     public IStateMachine Store { get; }
 
-    /// <summary>What readers may take.</summary>
+    /// <summary>The limits for readers.</summary>
     public FeedLimits Limits { get; }
 
     /// <summary>The clock.</summary>
     public TimeProvider Time { get; }
 
-    /// <summary>What stands behind a revision in a cursor.</summary>
+    /// <summary>The suffix of a revision in a cursor, which identifies the history.</summary>
     public string Mark { get; }
 
-    /// <summary>The node's definitions, by which rows are shown.</summary>
+    /// <summary>The node's table definitions, by which rows are formatted.</summary>
     public Definitions Tables { get; } = new();
 
     /// <summary>The newest events.</summary>
@@ -76,18 +77,21 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>History that was dropped a moment ago, for readers that kept up.</summary>
     public DroppedHistory Dropped { get; }
 
-    /// <summary>Up to here every reader that wants something was told. Never goes back.</summary>
+    /// <summary>The revision up to which all interested readers have their marks. It never decreases.</summary>
     public long Reached => Volatile.Read(ref _reached);
 
     /// <summary>Whether the node stops: all readers are to end.</summary>
     public bool IsStopping => _stop.IsCancellationRequested;
 
-    /// <summary>After so many batches readers are woken though there is more: before the newest events push out what they are to read.</summary>
+    /// <summary>
+    /// After this many batches, readers are woken even if there is more, before new events evict those that they must
+    /// read.
+    /// </summary>
     private long MostBatches => Limits.RecentBytes / 2 / MostBytesInBatch;
 
     /// <summary>
-    /// Waits for a turn to read from the store. Readers that are behind take turns, a slice each: however many they are,
-    /// they never take all processors from those who write.
+    /// Waits for a permit to read a slice from the store. The permits limit the readers that are behind, so that they
+    /// never take all processors from the writers.
     /// </summary>
     public async ValueTask<Turn> TakeTurnAsync(CancellationToken cancellation)
     {
@@ -95,8 +99,10 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         return new Turn(_slices);
     }
 
-    /// <summary>From now on a reader is told of what is of interest to it.</summary>
-    /// <param name="reader">The reader, whose <see cref="Subscriber.Start"/> says afterwards from where on.</param>
+    /// <summary>Registers a reader, which is notified of relevant revisions from now on.</summary>
+    /// <param name="reader">
+    /// The reader. Its <see cref="Subscriber.Start"/> is set to the first revision that the hub covers.
+    /// </param>
     /// <param name="next">The first revision that it has not seen.</param>
     public void Join(Subscriber reader, long next)
     {
@@ -104,7 +110,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         {
             if (_rests)
             {
-                // What was applied while nobody listened is in the store.
+                // Changes that were applied while the hub was idle are read from the store.
                 Restart(Store.Applied.Revision);
                 _rests = false;
                 _joined.TrySetResult();
@@ -115,7 +121,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
     }
 
-    /// <summary>A reader is told no more.</summary>
+    /// <summary>Unregisters a reader.</summary>
     public void Part(Subscriber reader)
     {
         lock (_gate)
@@ -166,11 +172,11 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 var hasMore = Pass();
                 for (var passes = 1; hasMore && passes < MostBatches; passes++)
                 {
-                    // Who is concerned by this batch may be by the next one: woken once for both.
+                    // A reader that this batch concerns may be concerned by the next one too, so wake it once for both.
                     hasMore = Pass();
                 }
 
-                // What is there is read without a rest: who keeps up with it must not be kept back.
+                // Do not pause while there is more to read, because that would delay the readers that keep up.
                 WakeTouched();
                 var gathering = hasMore ? TimeSpan.Zero : rests.Next(Time.GetElapsedTime(begun), Time.GetElapsedTime(ended, begun));
                 ended = Time.GetTimestamp();
@@ -182,11 +188,12 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stop.IsCancellationRequested)
         {
-            // The node stops.
+            // The node is stopping.
         }
         catch (StorageException failed)
         {
-            // Nothing more may be served of it; and the next start must know, or it would end here again.
+            // The store must serve nothing more, and the next start must know of the failure, or it would fail here
+            // again.
             _consensus.Fail(failed);
         }
     }
@@ -207,7 +214,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads a batch, and notes whom it concerns.</summary>
+    /// <summary>Reads a batch, and marks the readers that it concerns.</summary>
     /// <returns>Whether there is more already.</returns>
     private bool Pass()
     {
@@ -238,8 +245,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether the view has what comes next. A store that was switched to another node's rows may have dropped it: then
-    /// all readers find out for themselves what of it they miss.
+    /// Whether the view has the next revision. After a snapshot is installed, it may not. All readers are then reset,
+    /// and each finds out what it has missed.
     /// </summary>
     private bool Continues(IRowReader view)
     {
@@ -258,7 +265,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 reader.Reset();
             }
 
-            // Only now: a reader that sees the new end must see that it was let go.
+            // Restart only now, so that a reader that sees the new end also sees that it was reset.
             Restart(view.OldestRevision - 1);
         }
 
@@ -296,7 +303,10 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         return true;
     }
 
-    /// <summary>Notes whom the transaction concerns. A reader that joins from here on begins with the next.</summary>
+    /// <summary>
+    /// Marks the readers that the transaction concerns, and returns whether one needs a rendered event. A reader that
+    /// joins later starts with the next transaction.
+    /// </summary>
     private bool IsWanted(IChangeWalk walk)
     {
         _found.Clear();
@@ -332,7 +342,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         return _found.Exists(static reader => !reader.ReadsRows);
     }
 
-    /// <summary>Leaves each reader found once, and only those that have come so far.</summary>
+    /// <summary>Removes duplicates from the found readers, and readers that start at a later revision.</summary>
     private void Unite()
     {
         var kept = 0;
@@ -356,7 +366,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         Recent.Restart(reached + 1);
     }
 
-    /// <summary>A turn to read a slice; disposed when it is read.</summary>
+    /// <summary>A permit to read one slice. Dispose of it when the slice is read.</summary>
     internal readonly struct Turn(SemaphoreSlim slices) : IDisposable
     {
         /// <inheritdoc/>

@@ -42,11 +42,13 @@ internal sealed class ChangeJson : IDisposable
         output.Advance(written);
     }
 
-    /// <summary>How long a change can be as JSON at most, in any format.</summary>
+    /// <summary>An upper bound for the length of a change as JSON, in any format.</summary>
     public static long LongestOf(Row? before, Row? after) =>
         FrameLength + (ResponseSlice.Escaped * (LengthOf(before) + LengthOf(after)));
 
-    /// <summary>Writes what a walk stands on, with the versions that <see cref="RowShaper"/> has read.</summary>
+    /// <summary>
+    /// Writes the iterator's current change, with the versions that <see cref="RowShaper"/> has read.
+    /// </summary>
     public void WriteChange(IBufferWriter<byte> output, IChangeWalk walk, (Row? Before, Row? After) versions) =>
         WriteChange(output, NameOf(walk.Kind), walk.Table, walk.Key, versions, walk.ReadSite());
 
@@ -72,7 +74,7 @@ internal sealed class ChangeJson : IDisposable
         End();
     }
 
-    /// <summary>Writes a row as it stands, with the revision of its last change.</summary>
+    /// <summary>Writes a row's current state, with the revision of its last change.</summary>
     public void WriteRow(IBufferWriter<byte> output, ReadOnlySpan<byte> table, Row row)
     {
         Begin(output, "snapshot"u8, table, row.Key.Span);
@@ -122,7 +124,9 @@ internal sealed class ChangeJson : IDisposable
         }
     }
 
-    /// <summary>A JSON row of a table is what it is; other values are text or base64, with their content type beside them.</summary>
+    /// <summary>
+    /// Writes a table's JSON row as it is. Other values are written as text or base64, with their content type.
+    /// </summary>
     private void WriteVersion(ReadOnlySpan<byte> name, ReadOnlySpan<byte> table, Row? row)
     {
         if (row is null)
@@ -152,7 +156,7 @@ internal sealed class ChangeJson : IDisposable
         _json.WriteEndObject();
     }
 
-    /// <summary>Whether it may stand in an event as it is: what is not well-formed would break every event around it.</summary>
+    /// <summary>Whether a value can be embedded as it is. Malformed JSON would break the event around it.</summary>
     private static bool IsJson(ReadOnlySpan<byte> value)
     {
         try
@@ -171,7 +175,9 @@ internal sealed class ChangeJson : IDisposable
         }
     }
 
-    /// <summary>A line break in JSON is a blank between two tokens: inside of a string it is escaped.</summary>
+    /// <summary>
+    /// Replaces line breaks with spaces. That is safe, because inside a JSON string they are escaped.
+    /// </summary>
     private static ReadOnlySpan<byte> OnOneLine(ReadOnlySpan<byte> json)
     {
         if (json.IndexOfAny((byte)'\r', (byte)'\n') < 0)

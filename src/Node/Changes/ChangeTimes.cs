@@ -2,7 +2,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Changes;
 
-/// <summary>Tells when revisions happened.</summary>
+/// <summary>Looks up the times of revisions.</summary>
 internal static class ChangeTimes
 {
     /// <summary>The time of a revision that a view has, in microseconds since 1970 (UTC).</summary>

@@ -19,10 +19,11 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     private IFeedOutput _output = null!;
     private long _end;
 
-    // The newest change waits: only the last of a transaction gets the cursor, which the next call tells.
+    // The newest change is held back. Only a transaction's last change gets the cursor, and the next call shows whether
+    // this one is last.
     private (long Revision, long Time)? _waiting;
 
-    // Some changes of a transaction are written, and the next one has no room.
+    // Some changes of a transaction are written, and there is no memory for the next one.
     private bool _isCut;
 
     /// <inheritdoc/>
@@ -58,7 +59,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         return !IsFull;
     }
 
-    /// <summary>Writes a row as it stands at a position.</summary>
+    /// <summary>Writes a row's state at a position.</summary>
     public void WriteRow(ReadOnlySpan<byte> table, Row row, AppliedPosition position)
     {
         if (Shows(table))

@@ -40,7 +40,7 @@ internal sealed class DebeziumJson(string cluster)
         output.Write(",\"op\":\""u8);
         output.Write(operation);
 
-        // The time of the change and not of the delivery, so that a repeat has the same bytes.
+        // Use the time of the change, not of the delivery, so that a redelivery has the same bytes.
         WriteNumber(output, "\",\"ts_ms\":"u8, change.Milliseconds);
         output.Write("}"u8);
     }

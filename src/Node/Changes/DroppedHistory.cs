@@ -4,14 +4,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// Keeps the view from before a compaction until the readers that kept up have passed it. Otherwise a node that applies
-/// many entries at once would drop changes before anybody could be sent them. Safe from any thread.
+/// Retains the view from before a compaction until the readers that kept up have passed it. Otherwise a node that
+/// applies many entries at once would drop changes before they could be sent. Thread-safe.
 /// </summary>
 internal sealed class DroppedHistory : IDisposable
 {
     private const int MostViews = 16;
 
-    /// <summary>A view holds room on the disk, so a reader that is slower than this hears "compacted".</summary>
+    /// <summary>
+    /// How long a view is retained at most, because it pins disk space. A slower reader gets "compacted".
+    /// </summary>
     private static readonly TimeSpan _longest = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(50);
@@ -32,23 +34,23 @@ internal sealed class DroppedHistory : IDisposable
         hub.Store.DroppingHistory = Hold;
     }
 
-    /// <summary>Tells whether the disk needs the room at once.</summary>
+    /// <summary>Whether the disk space is needed at once.</summary>
     public Func<bool>? IsDiskLow { get; set; }
 
-    /// <summary>A reader has come to the end of the change log.</summary>
+    /// <summary>Registers a reader that has reached the end of the change log.</summary>
     public void Add(ChangeCursor cursor) => _cursors.TryAdd(cursor, 0);
 
-    /// <summary>A reader ends.</summary>
+    /// <summary>Unregisters a reader.</summary>
     public void Remove(ChangeCursor cursor) => _cursors.TryRemove(cursor, out _);
 
     /// <summary>
-    /// Takes the newest view, or an earlier one that still has a revision which the newest has dropped.
+    /// Opens the newest view, or an earlier one that still has a revision which the newest has dropped.
     /// </summary>
     public IRowReader Read(long revision)
     {
         var newest = _hub.Store.Read();
 
-        // Of the oldest revision itself, the rows before its changes may be gone.
+        // For the oldest revision itself, the rows from before its changes may be gone.
         if (revision > newest.OldestRevision)
         {
             return newest;
@@ -115,7 +117,7 @@ internal sealed class DroppedHistory : IDisposable
                 }
             }
 
-            // Outside the lock, which the thread that applies takes too.
+            // Check outside the lock, which the apply thread takes too.
             var isNeeded = IsNeeded(oldest.View.Revision, oldest.Since);
             lock (_gate)
             {

@@ -11,9 +11,9 @@ internal static class EventFrames
     private const int Longest = 96;
 
     /// <summary>Writes what comes before the data.</summary>
-    /// <param name="output">Where to.</param>
-    /// <param name="revision">What the event is known by; 0 for an event that nobody can go on from.</param>
-    /// <param name="mark">What stands behind the revision, so that it is told from other histories' revisions.</param>
+    /// <param name="output">The output.</param>
+    /// <param name="revision">The event's id; 0 for an event from which a reader can't resume.</param>
+    /// <param name="mark">The suffix of the revision, which distinguishes it from other histories' revisions.</param>
     public static void WriteBegin(IBufferWriter<byte> output, long revision, string mark)
     {
         var room = output.GetSpan(Longest);

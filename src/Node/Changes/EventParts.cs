@@ -3,18 +3,18 @@ using System.Text.Json;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// The members of one change as the node wrote it, each as JSON text and empty if it is missing. Other formats copy
-/// them, so that every format shows a row alike.
+/// The fields of one change in the node's own JSON, each as JSON text and empty if it is missing. Other formats copy
+/// them, so that a row looks the same in every format.
 /// </summary>
 internal ref struct EventParts
 {
-    /// <summary>A row may be as deep as a reader allows by default, and lies inside the event.</summary>
+    /// <summary>A row may be as deep as a reader allows by default, and is nested inside the event.</summary>
     private static readonly JsonReaderOptions _deep = new() { MaxDepth = 256 };
 
     /// <summary>The event's id.</summary>
     public ReadOnlySpan<byte> Id { get; private set; }
 
-    /// <summary>The word for what was done, without quotes.</summary>
+    /// <summary>The operation's name, without quotes.</summary>
     public ReadOnlySpan<byte> Operation { get; private set; }
 
     /// <summary>The row's table.</summary>
@@ -23,7 +23,7 @@ internal ref struct EventParts
     /// <summary>The row's key.</summary>
     public ReadOnlySpan<byte> Key { get; private set; }
 
-    /// <summary>The key in base64, if it is no UTF-8.</summary>
+    /// <summary>The key in base64, if it is not UTF-8.</summary>
     public ReadOnlySpan<byte> Key64 { get; private set; }
 
     /// <summary>The row before the change.</summary>

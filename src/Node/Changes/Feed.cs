@@ -1,20 +1,21 @@
 namespace RaftCluster.Node.Changes;
 
-/// <summary>Where a reader of the changes is.</summary>
+/// <summary>The phase of a reader of the change feed.</summary>
 internal enum FeedPlace
 {
-    /// <summary>It is sent all rows.</summary>
+    /// <summary>It is being sent the initial rows.</summary>
     InRows,
 
-    /// <summary>It is sent what the change log holds.</summary>
+    /// <summary>It is catching up from the change log.</summary>
     Behind,
 
-    /// <summary>It has all that there is, and is told what comes.</summary>
+    /// <summary>It has caught up, and is notified of new changes.</summary>
     AtEnd,
 }
 
 /// <summary>
-/// A reader of the feed: all rows first if it wants them, then the changes as events. For one reader.
+/// One client's change feed: first all rows if it wants them, then the changes as events. It connects a
+/// <see cref="ChangeCursor"/> to an event writer. Not thread-safe.
 /// </summary>
 internal sealed class Feed : IDisposable
 {
@@ -35,32 +36,32 @@ internal sealed class Feed : IDisposable
     }
 
     /// <summary>
-    /// The first revision that was not considered yet: from there on another node can go on. 0 while the rows are being
-    /// sent, when nobody can.
+    /// The first revision that was not processed yet, from which another node can resume. It is 0 while the rows are
+    /// being sent, when resuming is impossible.
     /// </summary>
     public long Next => _cursor.Next;
 
-    /// <summary>Whether an event has been begun and not ended: nothing else may be written in its middle.</summary>
+    /// <summary>Whether an event is partly written. Nothing else may be written in its middle.</summary>
     public bool IsInside => _events.IsInside;
 
-    /// <summary>Where it is, for who measures: read from any thread, as it was a moment ago.</summary>
+    /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
     public FeedPlace Where => Next == 0 ? FeedPlace.InRows : _cursor.IsLive ? FeedPlace.AtEnd : FeedPlace.Behind;
 
-    /// <summary>The first revision that is of interest to it and that it has not looked at, for who measures.</summary>
+    /// <summary>The first relevant revision that it has not processed, for metrics.</summary>
     /// <param name="applied">The newest revision.</param>
     /// <returns>The revision after <paramref name="applied"/> when there is none.</returns>
     public long FirstUnseen(long applied) => Where switch
     {
-        FeedPlace.InRows => applied + 1, // The rows are as new as their view; what came since is looked at after them.
+        FeedPlace.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
         FeedPlace.AtEnd when _cursor.FirstMarked is var first =>
             first == 0 ? applied + 1 : Math.Min(first, applied + 1),
         _ => Math.Min(Next, applied + 1),
     };
 
-    /// <summary>The revision that has to be kept for it to go on.</summary>
+    /// <summary>The revision that must be retained for it to continue.</summary>
     public long Needed => _rows?.Revision ?? Next;
 
-    /// <summary>The oldest revision that is kept, once there was something that is not.</summary>
+    /// <summary>The oldest retained revision, after <see cref="FeedStep.Compacted"/>.</summary>
     public long OldestRevision => _rows is null ? _cursor.OldestRevision : _oldestOfRows;
 
     /// <summary>Begins at a revision, which may be in the future.</summary>
@@ -72,8 +73,8 @@ internal sealed class Feed : IDisposable
         new(hub, filter, next: 0, withRows: true, envelope);
 
     /// <summary>Writes some events.</summary>
-    /// <param name="output">Where to.</param>
-    /// <param name="cancellation">The reader is gone.</param>
+    /// <param name="output">The output.</param>
+    /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IFeedOutput output, CancellationToken cancellation)
     {
         _events.Begin(output);

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Changes;
 /// <param name="shaper">Reads the rows.</param>
 internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEventReceiver, IFeedEvents
 {
-    /// <summary>How much is written before it is sent, and under one view.</summary>
+    /// <summary>How much is written from one view before it is sent.</summary>
     public const long SliceBytes = 128 << 10;
 
     private IFeedOutput _output = null!;
@@ -19,7 +19,7 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     private IBufferWriter<byte>? _open;
     private long _end;
 
-    /// <summary>Whether an event has been begun and not ended.</summary>
+    /// <summary>Whether an event is partly written.</summary>
     public bool IsInside => _open is not null;
 
     /// <inheritdoc/>
@@ -55,7 +55,7 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
 
         (_json ??= new ChangeJson()).WriteChange(_open, change, (before, after));
 
-        // Between two events is the better place to stop: only a long one is cut.
+        // Prefer to stop between two events. Only a long event is split.
         return _output.Written < _end + SliceBytes;
     }
 

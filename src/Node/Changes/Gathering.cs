@@ -1,30 +1,40 @@
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// For how long changes are gathered before they are read and passed on again. To read what an entry changed, and to wake those
-/// whom it concerns, costs much the same whether it is one change or hundreds: the busier a node and the more its readers, the
-/// more they had better get at once. A change now and then is passed on at once, however many listen.
+/// Computes how long the <see cref="ChangeHub"/> pauses between passes, so that changes accumulate. Reading changes and
+/// waking their readers costs about the same for one change as for hundreds, so a busier node with more readers uses
+/// larger batches. An occasional change is delivered at once, however many readers there are.
 /// </summary>
 internal sealed class Gathering
 {
-    /// <summary>A tenth of the time is for those who read: the rest is for those who write.</summary>
+    /// <summary>
+    /// The pause as a multiple of a pass's duration: readers get a tenth of the time, and writers the rest.
+    /// </summary>
     private const int Rest = 9;
 
-    /// <summary>A shorter rest costs more than it saves.</summary>
+    /// <summary>A shorter pause costs more than it saves.</summary>
     private static readonly TimeSpan _shortest = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>So much idle time counts for later passes: a burst on a node with time to spare delays nobody.</summary>
+    /// <summary>
+    /// The maximum idle time that is credited to later passes, so that a burst on an otherwise idle node is not
+    /// delayed.
+    /// </summary>
     private static readonly TimeSpan _mostSaved = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _tookBefore;
     private TimeSpan _owed;
 
-    /// <summary>Longer than this nobody waits for a change.</summary>
+    /// <summary>The maximum delay of a change.</summary>
     public static TimeSpan Longest { get; } = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How long to rest, by the shorter of the last two passes. A single long one says only that the thread lost its processor.</summary>
-    /// <param name="took">How long it took to read what was gathered, and to wake whom it concerned.</param>
-    /// <param name="idle">The time between the pass before and this one. Waiting for a change counts as a rest.</param>
+    /// <summary>
+    /// The next pause, from the shorter of the last two passes. A single long pass only means that the thread lost its
+    /// processor.
+    /// </summary>
+    /// <param name="took">How long the pass took to read the changes and wake their readers.</param>
+    /// <param name="idle">
+    /// The time between the previous pass and this one. Waiting for a change counts as a pause.
+    /// </param>
     public TimeSpan Next(TimeSpan took, TimeSpan idle)
     {
         (var shorter, _tookBefore) = (took < _tookBefore ? took : _tookBefore, took);

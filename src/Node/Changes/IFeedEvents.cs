@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Changes;
 /// <summary>Writes the changes that one reader of the feed wants, in one format.</summary>
 internal interface IFeedEvents : IChangeReceiver, IDisposable
 {
-    /// <summary>Whether a transaction has been begun and not ended.</summary>
+    /// <summary>Whether a transaction is partly written.</summary>
     bool IsInside { get; }
 
     /// <summary>Begins a slice.</summary>

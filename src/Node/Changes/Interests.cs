@@ -5,8 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// Finds the readers that want a change. It costs one look for each length of prefix that any of them has, however many
-/// they are. The caller holds a lock.
+/// An index of the readers by table and key prefix, which finds those that want a change. It costs one lookup for each
+/// distinct prefix length, however many readers there are. The caller holds a lock.
 /// </summary>
 internal sealed class Interests
 {
@@ -49,7 +49,9 @@ internal sealed class Interests
         }
     }
 
-    /// <summary>Adds the readers that want a change to <paramref name="found"/>, perhaps again.</summary>
+    /// <summary>
+    /// Adds the readers that want a change to <paramref name="found"/>, even those that are already in it.
+    /// </summary>
     public void Find(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, List<Subscriber> found)
     {
         _everyTable.Find(operation, key, found);
@@ -59,7 +61,7 @@ internal sealed class Interests
         }
     }
 
-    /// <summary>The readers of one table, or of every table, by the prefixes they ask for.</summary>
+    /// <summary>The readers of one table, or of every table, by their prefixes.</summary>
     private sealed class Prefixes
     {
         private readonly SortedList<int, Dictionary<byte[], List<Subscriber>>> _byLength = [];
@@ -126,7 +128,7 @@ internal sealed class Interests
         }
     }
 
-    /// <summary>Compares bytes by what they are.</summary>
+    /// <summary>Compares byte arrays by content.</summary>
     private sealed class Bytes : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
     {
         public static readonly Bytes Comparer = new();

@@ -3,10 +3,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// The newest revisions with the events that were made of them, for all readers together: bounded in bytes and in number,
-/// so that no reader can make a node hold more. Safe from any thread.
+/// A ring buffer of the newest revisions' rendered events, shared by all readers. It is bounded in bytes and in number,
+/// so that no reader can make a node retain more. Thread-safe.
 /// </summary>
-/// <param name="most">The most bytes of events; at least the newest event is kept whatever its size.</param>
+/// <param name="most">The maximum bytes of events. The newest event is kept whatever its size.</param>
 internal sealed class RecentEvents(long most)
 {
     private const int MostRevisions = 1 << 16;
@@ -40,7 +40,7 @@ internal sealed class RecentEvents(long most)
         }
     }
 
-    /// <summary>Forgets everything, and goes on with a revision.</summary>
+    /// <summary>Clears the buffer, and continues with a revision.</summary>
     public void Restart(long next)
     {
         lock (_gate)
@@ -53,7 +53,7 @@ internal sealed class RecentEvents(long most)
     /// <summary>Finds a revision that was added.</summary>
     /// <param name="revision">The revision.</param>
     /// <param name="rendered">Its event; null when none of the readers at that time wanted anything of it.</param>
-    /// <returns>Whether it is kept still.</returns>
+    /// <returns>Whether it is still in the buffer.</returns>
     public bool TryGet(long revision, out RenderedEvent? rendered)
     {
         lock (_gate)

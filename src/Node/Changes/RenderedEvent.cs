@@ -5,8 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// A recent transaction as an event, made once for all readers and never changed: its data, framed for Server-Sent Events,
-/// with a note of where each change stands in it.
+/// A recent transaction as an immutable event, rendered once for all readers. It has the data, framed for Server-Sent
+/// Events, and the position of each change in it.
 /// </summary>
 internal sealed class RenderedEvent
 {
@@ -26,13 +26,15 @@ internal sealed class RenderedEvent
         : this([], 0, [], []) =>
         _wantedBy = [.. wantedBy];
 
-    /// <summary>Whether it is too large to be kept: who wants it reads it from the store, piece by piece.</summary>
+    /// <summary>
+    /// Whether it is too large to cache. A reader that wants it reads it from the store, piece by piece.
+    /// </summary>
     public bool IsTooLarge => _wantedBy is not null;
 
     /// <summary>How much memory it takes.</summary>
     public long Length => _framed.Length + _names.Length + (_pieces.Length * 24) + 128;
 
-    /// <summary>Stands for an event that is too large.</summary>
+    /// <summary>Creates the placeholder for an event that is too large.</summary>
     public static RenderedEvent TooLarge(IEnumerable<Subscriber> wantedBy) => new(wantedBy);
 
     /// <summary>Whether a reader wants an event that is too large.</summary>
@@ -59,10 +61,10 @@ internal sealed class RenderedEvent
         return wanted;
     }
 
-    /// <summary>Whether that is all of them.</summary>
+    /// <summary>Whether a count from <see cref="CountWanted"/> covers all changes.</summary>
     public bool IsAll(int wanted) => wanted == _pieces.Length;
 
-    /// <summary>Writes the data with the changes alone that a reader wants.</summary>
+    /// <summary>Writes the data with only the changes that pass a filter.</summary>
     public void WriteWanted(IBufferWriter<byte> output, ChangeFilter filter)
     {
         output.Write(_framed.AsSpan(_data, _pieces[0].Start - _data));
@@ -85,19 +87,21 @@ internal sealed class RenderedEvent
         _names.AsSpan(piece.Name, piece.TableLength),
         _names.AsSpan(piece.Name + piece.TableLength, piece.KeyLength));
 
-    /// <summary>Where a change stands in the event, and its row's table and key among the names.</summary>
+    /// <summary>The position of a change in the event, and of its table and key in the buffer of names.</summary>
     private readonly record struct Piece(
         ChangeOperation Kind, byte TableLength, ushort KeyLength, int Name, int Start, int Length);
 
-    /// <summary>Makes events, one after the other. For one thread.</summary>
-    /// <param name="mark">What stands behind a revision in a cursor.</param>
+    /// <summary>Renders events, one after the other. Not thread-safe.</summary>
+    /// <param name="mark">The suffix of a revision in a cursor.</param>
     /// <param name="tables">The node's definitions.</param>
     internal sealed class Maker(string mark = "", Definitions? tables = null) : IDisposable
     {
         /// <summary>The largest event that is kept for all readers.</summary>
         private const int Largest = 4 << 20;
 
-        /// <summary>The longest record that is tried: its changes may be many, and small.</summary>
+        /// <summary>
+        /// The maximum length of a change record that is rendered. Its changes may be many and small.
+        /// </summary>
         private const int LongestRecord = 256 << 10;
 
         private const int KeptCapacity = 1 << 20;
@@ -108,7 +112,7 @@ internal sealed class RenderedEvent
         private ArrayBufferWriter<byte> _framed = new(4096);
         private ArrayBufferWriter<byte> _names = new(256);
 
-        /// <summary>Makes an event of the transaction that a walk stands on, before its first change.</summary>
+        /// <summary>Renders the iterator's current transaction. The iterator must be before its first change.</summary>
         /// <returns>The event; null when it would be too large.</returns>
         public RenderedEvent? Make(IChangeWalk walk)
         {

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// Shows stored rows as a read at a revision does: with the columns that their table had then. Feeds and subscriptions
-/// pass every row through it. For one thread.
+/// Formats stored rows as a read at a revision would: with the columns that their table had then. Feeds and
+/// subscriptions pass every row through it. Not thread-safe.
 /// </summary>
 /// <param name="tables">The node's definitions.</param>
 internal sealed class RowShaper(Definitions tables)
@@ -18,7 +18,7 @@ internal sealed class RowShaper(Definitions tables)
     private long _defined = -1;
     private RowShape? _shape;
 
-    /// <summary>Reads both versions of the change that a walk stands on.</summary>
+    /// <summary>Reads both versions of the iterator's current change.</summary>
     public (Row? Before, Row? After) Read(IChangeWalk change)
     {
         var (before, after) = (change.ReadBefore(), change.ReadAfter());
@@ -30,7 +30,7 @@ internal sealed class RowShaper(Definitions tables)
     /// <summary>The row with the columns that its table had at a revision.</summary>
     public Row? Shape(IRowReader rows, ReadOnlySpan<byte> table, long revision, Row? row)
     {
-        // Readers share the rendered events, so no feed has the hashes of passwords.
+        // Readers share the rendered events, so password hashes are removed for all of them.
         if (row is not null && table.SequenceEqual("$tokens"u8))
         {
             return row with { Value = PasswordHashes.Remove(row.Value) };
@@ -61,7 +61,7 @@ internal sealed class RowShaper(Definitions tables)
             return;
         }
 
-        // The rows of a dropped table go in the same revision as its definition.
+        // A dropped table's rows are deleted in the same revision as its definition, so also try the revision before.
         var definition = rows.Get(SystemTables.Tables, table, Math.Max(revision, rows.OldestRevision))
             ?? rows.Get(SystemTables.Tables, table, Math.Max(revision - 1, rows.OldestRevision));
         _at = revision;

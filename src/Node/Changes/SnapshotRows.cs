@@ -5,11 +5,11 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// Writes every row that a reader wants as it stands at one revision, a slice at a time, each slice under a view of its
-/// own. The rows come in events of some rows each, which no reader can go on from.
+/// Writes the initial rows of a feed: every row that a reader wants, as of one revision. It works in slices, each from
+/// its own view. Each event has several rows, and a reader can't resume from it.
 /// </summary>
-/// <param name="filter">What the reader wants; what was done to a row is of no account.</param>
-/// <param name="shaper">Shows the rows.</param>
+/// <param name="filter">The reader's filter. Its kinds of change are ignored.</param>
+/// <param name="shaper">Formats the rows.</param>
 /// <param name="enveloped">Writes each row as an event of its own instead; its owner begins its slices.</param>
 internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, DebeziumEvents? enveloped = null)
     : IDisposable
@@ -29,8 +29,8 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     /// <summary>The revision of all rows, once it has begun.</summary>
     public long Revision => _position!.Value.Revision;
 
-    /// <summary>Settles which rows they are.</summary>
-    /// <returns>Whether this view still has them.</returns>
+    /// <summary>Fixes the revision and the tables, at the first call.</summary>
+    /// <returns>Whether this view still has that revision.</returns>
     public bool Begin(IRowReader view)
     {
         if (_position is null)
@@ -46,7 +46,7 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     }
 
     /// <summary>Writes a slice.</summary>
-    /// <param name="output">Where to.</param>
+    /// <param name="output">The output.</param>
     /// <param name="view">The view to read in.</param>
     /// <param name="most">About how many bytes may be written.</param>
     /// <returns>Whether it was the last.</returns>

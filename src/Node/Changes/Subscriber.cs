@@ -3,18 +3,25 @@ using System.Threading.Tasks.Sources;
 namespace RaftCluster.Node.Changes;
 
 /// <summary>
-/// A reader that waits for what comes next. The hub marks the first revision that is of interest to it and wakes it; what
-/// it does then runs on the thread that woke it until it has to wait, which saves a thousand readers a thousand hops.
+/// A reader's registration with the <see cref="ChangeHub"/>. The hub marks the revisions that concern the reader, and
+/// wakes it. The reader then runs on the waking thread until it has to wait, which saves a thread switch for each
+/// reader.
 /// </summary>
 /// <param name="filter">What it wants.</param>
-/// <param name="wake">Called in place of ending <see cref="WaitAsync"/>, by who waits for several of them; null when nobody does.</param>
+/// <param name="wake">
+/// Called instead of completing <see cref="WaitAsync"/>, for a caller that waits for several subscribers; otherwise
+/// null.
+/// </param>
 internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IValueTaskSource
 {
     private const int Idle = 0;
     private const int Waiting = 1;
     private const int Woken = 2;
 
-    /// <summary>Up to so many marks are kept one by one: who wants one row in a thousand needn't look at the others.</summary>
+    /// <summary>
+    /// Up to this many marks are stored individually, so that a reader of one row in a thousand can skip the other
+    /// revisions.
+    /// </summary>
     public const int Few = 16;
 
     private readonly Lock _marks = new();
@@ -29,25 +36,27 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     /// <summary>What it wants.</summary>
     public ChangeFilter Filter => filter;
 
-    /// <summary>Whether it reads what it wants from the rows, and has no use for an event that is made for all.</summary>
+    /// <summary>Whether it reads its changes from the store, and so needs no rendered events.</summary>
     public bool ReadsRows { get; init; }
 
-    /// <summary>The first revision that the hub cares for; the ones before it reads from the store. The hub sets it.</summary>
+    /// <summary>
+    /// The first revision that the hub covers. The reader reads earlier ones from the store. The hub sets it.
+    /// </summary>
     public long Start { get; private set; }
 
-    /// <summary>The last batch of revisions that touched it. For the hub alone.</summary>
+    /// <summary>The last batch of revisions that concerned it. Used only by the hub.</summary>
     public long Batch { get; set; }
 
-    /// <summary>The last gathering of readers that had it. For the hub alone.</summary>
+    /// <summary>The last deduplication pass that saw it. Used only by the hub.</summary>
     public long Pass { get; set; }
 
     /// <summary>The first revision that is marked; 0 for none.</summary>
     public long First => Volatile.Read(ref _first);
 
-    /// <summary>Whether the hub has let it go: what is missing is in the store, or gone.</summary>
+    /// <summary>Whether the hub has dropped it. What it has missed is in the store, or compacted.</summary>
     public bool IsReset => _isReset;
 
-    /// <summary>Begins. Called before the hub knows it, or under its lock.</summary>
+    /// <summary>Resets it to start at a revision. Called before the hub knows it, or under the hub's lock.</summary>
     public void Begin(long start)
     {
         Start = start;
@@ -58,10 +67,10 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
         }
     }
 
-    /// <summary>The hub lets it go.</summary>
+    /// <summary>Records that the hub has dropped it.</summary>
     public void Reset() => _isReset = true;
 
-    /// <summary>A revision is of interest. Called by the hub alone, in their order.</summary>
+    /// <summary>Marks a revision as relevant. Only the hub calls this, in the order of revisions.</summary>
     public void Mark(long revision)
     {
         lock (_marks)
@@ -77,10 +86,13 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
         }
     }
 
-    /// <summary>Takes what is of interest up to a revision.</summary>
-    /// <param name="reached">Up to here the hub has passed on.</param>
-    /// <param name="few">Cleared, and given each of them while they are few.</param>
-    /// <returns>The first one that may be, and any may be after it where <paramref name="few"/> has none; 0 for none.</returns>
+    /// <summary>Removes and returns the marks up to a revision.</summary>
+    /// <param name="reached">The revision up to which the hub has published.</param>
+    /// <param name="few">Cleared, and filled with the marked revisions if they were stored individually.</param>
+    /// <returns>
+    /// The first revision that may be relevant; 0 for none. If <paramref name="few"/> is empty, any later one may be
+    /// relevant too.
+    /// </returns>
     public long Take(long reached, List<long> few)
     {
         few.Clear();
@@ -92,7 +104,7 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
                 return 0;
             }
 
-            // What was marked behind stays marked: the hub may be in the middle of a batch that it has not passed on yet.
+            // Later marks stay, because the hub may be in the middle of a batch that it has not published yet.
             if (_count <= Few)
             {
                 var taken = 0;
@@ -115,7 +127,7 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
         }
     }
 
-    /// <summary>There is something to do. Safe from any thread.</summary>
+    /// <summary>Wakes the reader. Safe from any thread.</summary>
     public void Wake()
     {
         if (wake is not null)

@@ -3,13 +3,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>A number of bytes as people write it: <c>4096</c>, <c>64KiB</c>, <c>1.5 GiB</c>, <c>64mb</c>.</summary>
+/// <summary>Parses and formats sizes such as <c>4096</c>, <c>64KiB</c>, <c>1.5 GiB</c> and <c>64mb</c>.</summary>
 public static class ByteSize
 {
-    /// <summary>What a caller is told when a size can't be read.</summary>
+    /// <summary>Describes the accepted syntax, for error messages.</summary>
     public const string Form = Measures.SizeForm;
 
-    /// <summary>Shows a size to people, rounded: <c>512 B</c>, <c>1.5 MiB</c>.</summary>
+    /// <summary>Formats a size for display, rounded: <c>512 B</c>, <c>1.5 MiB</c>.</summary>
     public static string Show(long bytes)
     {
         string[] units = ["B", "KiB", "MiB", "GiB", "TiB"];

@@ -4,14 +4,17 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>A node's folder, locked for this process and known to be its own.</summary>
+/// <summary>
+/// A node's data folder, locked so that only this process uses it. <see cref="Open"/> takes the lock and reads the
+/// identity file, and <see cref="Claim"/> checks that the folder belongs to this node.
+/// </summary>
 public sealed class DataFolder : IDisposable
 {
     private const string LockName = "lock";
     private const string HolderName = "pid";
     private const string LogName = "log";
 
-    /// <summary>The file that makes a folder somebody's.</summary>
+    /// <summary>The file that records which node and cluster the folder belongs to.</summary>
     internal const string IdentityName = "identity.json";
 
     private readonly FileStream _lock;
@@ -23,18 +26,20 @@ public sealed class DataFolder : IDisposable
     /// <summary>The folder, as a full path.</summary>
     public string Path { get; }
 
-    /// <summary>Whether it is nobody's yet.</summary>
+    /// <summary>Whether no node has claimed it yet.</summary>
     public bool IsNew => _identity is null;
 
-    /// <summary>Whether every user of the machine can enter it, since it is another user's folder.</summary>
+    /// <summary>
+    /// Whether every user of the machine can enter it. That is left so if another user owns the folder.
+    /// </summary>
     public bool IsOpenToOthers { get; private init; }
 
-    /// <summary>Whose folder it is.</summary>
+    /// <summary>The node and cluster that it belongs to.</summary>
     public NodeIdentity Identity => _identity ?? throw new InvalidOperationException("the folder is nobody's yet");
 
-    /// <summary>Opens a folder, and makes it when it is not there.</summary>
+    /// <summary>Opens and locks a folder, and creates it if it does not exist.</summary>
     /// <param name="path">The folder.</param>
-    /// <param name="folder">The folder, locked; null when it is refused.</param>
+    /// <param name="folder">The folder, locked; null when it is rejected.</param>
     /// <returns>Why it can't be used; null when it can.</returns>
     public static StartFault? Open(string path, out DataFolder? folder)
     {
@@ -44,7 +49,7 @@ public sealed class DataFolder : IDisposable
         try
         {
             path = System.IO.Path.GetFullPath(path);
-            // A name that is not on the disk goes with the power, and the node's vote with it.
+            // Create the folder durably. Otherwise a power loss could remove it, and the node's vote with it.
             var isThere = Directory.Exists(path);
             Consensus.Log.Disk.LocalDisk.Instance.CreateFolder(path);
             if (!isThere)
@@ -94,10 +99,12 @@ public sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>Takes the folder for a node: a new one becomes its own.</summary>
+    /// <summary>
+    /// Claims the folder for a node: writes the identity into a new folder, or checks it against the stored one.
+    /// </summary>
     /// <param name="identity">The node that is to use it.</param>
-    /// <param name="stated">What of the identity was stated.</param>
-    /// <returns>Why it must not; null when it may.</returns>
+    /// <param name="stated">Which parts of the identity were specified as options.</param>
+    /// <returns>Why the node must not use the folder; null if it may.</returns>
     public StartFault? Claim(NodeIdentity identity, StatedOptions stated)
     {
         try
@@ -112,7 +119,7 @@ public sealed class DataFolder : IDisposable
                 return Fault(Path, conflict);
             }
 
-            // Only now: a folder that is refused stays as it was.
+            // Write the pid last, so that a rejected folder stays unchanged.
             File.WriteAllText(
                 System.IO.Path.Combine(Path, HolderName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
             return null;
@@ -123,9 +130,9 @@ public sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>Who uses a folder now, for tools that only read.</summary>
+    /// <summary>Names the process that has locked a folder, for tools that only read.</summary>
     /// <param name="path">The folder; it may be no data folder at all.</param>
-    /// <returns><c>process 123</c>; null when nobody does.</returns>
+    /// <returns>Text such as <c>process 123</c>; null if the folder is not in use.</returns>
     public static string? UserOf(string path)
     {
         var file = System.IO.Path.Combine(path, LockName);
@@ -136,7 +143,7 @@ public sealed class DataFolder : IDisposable
 
         try
         {
-            // A shared lock for a moment: it is refused while a node holds its exclusive one.
+            // Take a shared lock briefly. That fails while a node holds its exclusive lock.
             new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.Read).Dispose();
             return null;
         }
@@ -146,8 +153,8 @@ public sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>Proves that the folder takes writes, with a small one.</summary>
-    /// <returns>Why not; null when it does.</returns>
+    /// <summary>Checks that the folder is writable, by writing a small file.</summary>
+    /// <returns>The error; null if the write succeeded.</returns>
     public string? CheckWritable()
     {
         try
@@ -164,14 +171,14 @@ public sealed class DataFolder : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        // The lock goes last: from then on another process may write its own pid.
+        // Release the lock last, because another process may then write its own pid.
         try
         {
             File.Delete(System.IO.Path.Combine(Path, HolderName));
         }
         catch (Exception left) when (left is IOException or UnauthorizedAccessException)
         {
-            // A stale pid is only ever shown beside a lock that is held, and then it is no longer stale.
+            // A stale pid is harmless: it is shown only while the lock is held, and the new holder overwrites it.
         }
 
         _lock.Dispose();
@@ -183,7 +190,7 @@ public sealed class DataFolder : IDisposable
         var file = System.IO.Path.Combine(path, LockName);
         try
         {
-            // An exclusive share is a lock of the operating system here: it goes when the process goes, however it goes.
+            // FileShare.None takes an operating system lock, which is released however the process ends.
             return new FileStream(file, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
         catch (IOException busy) when (IsTaken(busy))
@@ -192,7 +199,10 @@ public sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>Whether another process has the lock. Anything else, such as a file system that is read-only, is told as what it is.</summary>
+    /// <summary>
+    /// Whether an exception means that another process holds the lock. Other errors, such as a read-only file system,
+    /// are reported as they are.
+    /// </summary>
     private static bool IsTaken(IOException failed) =>
         failed.HResult == (OperatingSystem.IsWindows() ? unchecked((int)0x80070020) : OperatingSystem.IsLinux() ? 11 : 35);
 

@@ -4,10 +4,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>Replaces a small file so that after a crash at any moment the old or the new content is there, whole.</summary>
+/// <summary>
+/// Replaces a small file atomically: after a crash at any moment, it has either the complete old or the complete new
+/// content.
+/// </summary>
 internal static partial class DurableFile
 {
-    /// <exception cref="IOException">The file could not be brought to disk; the old one may still be there.</exception>
+    /// <exception cref="IOException">The file could not be synced to disk; the old one may still be there.</exception>
     /// <exception cref="UnauthorizedAccessException">The folder may not be written.</exception>
     public static void Replace(string path, ReadOnlySpan<byte> content)
     {
@@ -22,7 +25,9 @@ internal static partial class DurableFile
         SyncFolder(Path.GetDirectoryName(Path.GetFullPath(path))!);
     }
 
-    /// <summary>Brings a folder's entries to disk: without it a new or renamed file may be gone after a power loss.</summary>
+    /// <summary>
+    /// Syncs a folder's entries to disk. Otherwise a new or renamed file may be gone after a power loss.
+    /// </summary>
     public static void SyncFolder(string folder)
     {
         if (OperatingSystem.IsWindows())

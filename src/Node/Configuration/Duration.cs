@@ -3,10 +3,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>A length of time as people write it: a number and a unit (<c>500ms</c>, <c>1.5s</c>, <c>2 min</c>, <c>1h30m</c>, <c>7d</c>).</summary>
+/// <summary>
+/// Parses and formats durations written as a number and a unit (<c>500ms</c>, <c>1.5s</c>, <c>2 min</c>, <c>1h30m</c>,
+/// <c>7d</c>).
+/// </summary>
 public static class Duration
 {
-    /// <summary>What a caller is told when a duration can't be read.</summary>
+    /// <summary>Describes the accepted syntax, for error messages.</summary>
     public const string Form = Measures.TimeForm;
 
     private static readonly TimeSpan _longest = TimeSpan.FromDays(365);

@@ -1,9 +1,12 @@
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>A file that somebody named.</summary>
+/// <summary>Checks a path that a user has given for a file.</summary>
 internal static class MeantFile
 {
-    /// <summary>Says of a folder that it is one. The system only says that access is denied, which sends people looking for permissions.</summary>
-    /// <returns>Null when it is none.</returns>
+    /// <summary>
+    /// Returns an error message if the path is a folder. The operating system would only report denied access, which
+    /// looks like a problem with permissions.
+    /// </summary>
+    /// <returns>Null if the path is not a folder.</returns>
     public static string? Doubt(string path) => Directory.Exists(path) ? $"{path} is a folder, and a file is expected" : null;
 }

@@ -10,8 +10,8 @@ internal static class MemberList
         "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it";
 
     /// <param name="text">The list.</param>
-    /// <param name="fault">Told each thing that is wrong with it.</param>
-    /// <returns>The sound members, ordered by id.</returns>
+    /// <param name="fault">Called with each validation error.</param>
+    /// <returns>The valid members, ordered by id.</returns>
     public static ImmutableArray<Member> Read(string text, Action<string> fault)
     {
         var members = new List<Member>();

@@ -1,14 +1,16 @@
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>Finds what somebody meant who wrote something else.</summary>
+/// <summary>Suggests the known name that a user probably meant by a misspelled one, for error messages.</summary>
 internal static class NearestName
 {
     private const int LeastShort = 3;
 
-    /// <summary>The known name with the fewest edits to <paramref name="written"/>; null when none comes near.</summary>
+    /// <summary>
+    /// The known name with the fewest edits to <paramref name="written"/>; null when none is similar enough.
+    /// </summary>
     public static string? Of(string written, IEnumerable<string> known)
     {
-        // Who writes a word out means its short form.
+        // If the text starts with a known name, the user probably spelled out an abbreviation.
         if (known.Where(name => name.Length >= LeastShort && written.StartsWith(name, StringComparison.OrdinalIgnoreCase)).MaxBy(name => name.Length) is { } begun)
         {
             return begun;
@@ -16,7 +18,8 @@ internal static class NearestName
 
         if (written.Equals("version", StringComparison.OrdinalIgnoreCase) && !known.Contains("version"))
         {
-            // Other stores call a revision so. By its letters it is near to session, which nobody means by it.
+            // Other stores call a revision a version. By edit distance the nearest name would be "session", which is
+            // never meant.
             return known.Contains("rev") ? "rev" : null;
         }
 
@@ -24,7 +27,8 @@ internal static class NearestName
         var fewest = Math.Max(2, written.Length / 2) + 1;
         foreach (var name in known)
         {
-            // What differs more in length needs no look: whoever writes a page of letters has no page of them compared.
+            // The difference in length is a lower bound of the distance. Checking it first avoids comparing very long
+            // input.
             if (Math.Abs(written.Length - name.Length) < fewest && Edits(written, name) is var edits && edits < fewest)
             {
                 (nearest, fewest) = (name, edits);
@@ -34,11 +38,11 @@ internal static class NearestName
         return nearest;
     }
 
-    /// <summary>A sentence's tail: <c>; did you mean 'x'?</c>, or nothing.</summary>
+    /// <summary>A suffix for an error message: <c>; did you mean 'x'?</c>, or an empty string.</summary>
     public static string Hint(string written, IEnumerable<string> known) =>
         Of(written, known) is { } name ? $"; did you mean {name}?" : "";
 
-    /// <summary>The Levenshtein distance, letter case aside.</summary>
+    /// <summary>The Levenshtein distance, ignoring case.</summary>
     private static int Edits(string from, string to)
     {
         var row = new int[to.Length + 1];

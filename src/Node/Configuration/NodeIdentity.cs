@@ -7,7 +7,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>Whose data a folder holds: <c>identity.json</c>.</summary>
+/// <summary>
+/// The content of <c>identity.json</c>, which records the node and cluster that a data folder belongs to. It keeps a
+/// node from starting on another node's data.
+/// </summary>
 public sealed record NodeIdentity
 {
     /// <summary>The format this code writes.</summary>
@@ -31,10 +34,13 @@ public sealed record NodeIdentity
     /// <summary>The base URL of its HTTP API when the folder was made.</summary>
     public required string Http { get; init; }
 
-    /// <summary>Where it listened for the other nodes then.</summary>
+    /// <summary>Its peer address when the folder was made.</summary>
     public required string Peer { get; init; }
 
-    /// <summary>The members then, as the option <c>--members</c> has them; who they are since is in the file <c>configuration</c>.</summary>
+    /// <summary>
+    /// The members when the folder was made, in the syntax of <c>--members</c>. The current members are in the file
+    /// <c>configuration</c>.
+    /// </summary>
     public required ImmutableArray<string> Members { get; init; }
 
     /// <summary>
@@ -57,9 +63,15 @@ public sealed record NodeIdentity
         MadeWith = EntryCodec.Format,
     };
 
-    /// <summary>Why a node of this identity must not use a folder of <paramref name="held"/>; null when it may.</summary>
-    /// <param name="held">Whose folder it is.</param>
-    /// <param name="stated">What of this identity was stated; the rest is as the folder has it. Addresses and members may change.</param>
+    /// <summary>
+    /// Why a node with this identity must not use a folder that has the identity <paramref name="held"/>; null if it
+    /// may.
+    /// </summary>
+    /// <param name="held">The identity stored in the folder.</param>
+    /// <param name="stated">
+    /// Which parts of this identity were specified; the others are taken from the folder. Addresses and members may
+    /// change.
+    /// </param>
     public string? ConflictWith(NodeIdentity held, StatedOptions stated) => held switch
     {
         { Format: not CurrentFormat } => $"is of format {held.Format}; this version reads {CurrentFormat}",

@@ -17,7 +17,7 @@ public enum LogFormat : byte
     Json = 1,
 }
 
-/// <summary>Which of the options that a data folder may know better were stated.</summary>
+/// <summary>Which options were specified, of those that are otherwise taken from the data folder.</summary>
 public sealed record StatedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
 {
     /// <summary>All of them.</summary>
@@ -33,19 +33,19 @@ public sealed partial record NodeOptions
     /// <summary>Where the HTTP API listens.</summary>
     public IPEndPoint HttpEndPoint => Addresses.ListenPoint(Http.Host, Http.Port, Listen);
 
-    /// <summary>Where the port for the other nodes is.</summary>
+    /// <summary>Where the peer port listens.</summary>
     public IPEndPoint PeerEndPoint => Addresses.ListenPoint(Peer.Host, Peer.Port, Listen);
 
-    /// <summary>The names of the members that were stated, in order; null when none were.</summary>
+    /// <summary>The ids of the members that were specified, in order; null if none were.</summary>
     public ImmutableArray<string>? StatedMembers { get; init; }
 
-    /// <summary>Who and where the members are as the node was told at this start; empty when it was not.</summary>
+    /// <summary>The members and their addresses as specified at this start; empty if none were.</summary>
     public ImmutableArray<Member> StatedAddresses { get; init; } = [];
 
-    /// <summary>Which of the options were stated: what was not is taken from the data folder, where that has it.</summary>
+    /// <summary>Which options were specified. The others are taken from the data folder, if it has them.</summary>
     public StatedOptions Stated { get; init; } = StatedOptions.All;
 
-    /// <summary>What those files hold, once the node has read them.</summary>
+    /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;
 
     /// <summary>Carries the requests to other nodes and sites in a simulation, where the node opens no port.</summary>
@@ -60,24 +60,26 @@ public sealed partial record NodeOptions
     /// <summary>The newest version of etcd whose behaviour a node has.</summary>
     public static Version UsualEtcdVersion { get; } = new(3, 5, 24);
 
-    /// <summary>How many bytes of snapshots are sent before that rate holds, and again after a rest.</summary>
+    /// <summary>
+    /// The burst size: how many bytes of snapshots are sent before that rate applies, and again after an idle period.
+    /// </summary>
     public int SnapshotAtOnce { get; init; } = 64 << 20;
 
-    /// <summary>The <see cref="AuditSize"/> when none is stated.</summary>
+    /// <summary>The default of <see cref="AuditSize"/>.</summary>
     public const long DefaultAuditSize = 16 << 20;
 
-    /// <summary>What looks wrong in the options, and is taken all the same.</summary>
+    /// <summary>Warnings about options that look wrong but were accepted.</summary>
     public ImmutableArray<string> Warnings { get; init; } = [];
 
-    /// <summary>What was stated, by the options' names: not what is left to its default.</summary>
+    /// <summary>The names and values of the options that were specified, without defaults.</summary>
     public ImmutableArray<(string Name, string Value)> StatedValues { get; init; } = [];
 
     /// <summary>This node as a member.</summary>
     public Member Self => new(Node, Http, Peer);
 
     /// <summary>
-    /// The id of a cluster that states none: a hash of its name and its initial members, the same on all of them. Whether they speak
-    /// TLS by now makes no other cluster of them.
+    /// The default id of a cluster: a hash of its name and its initial members, so it is the same on all of them. The
+    /// URL scheme is ignored, so that switching to TLS does not change the id.
     /// </summary>
     public static ulong HashOf(string cluster, IEnumerable<Member> members)
     {

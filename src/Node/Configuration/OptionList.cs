@@ -20,7 +20,7 @@ internal static class OptionList
 
     public static readonly OptionAttribute[] All = [.. Declared.Select(entry => entry.Option), Config];
 
-    /// <summary>Variables that begin like a node's but belong to another program of the project.</summary>
+    /// <summary>Variables that have the prefix <c>RAFT_</c> but belong to another program of the project.</summary>
     public static readonly string[] ForeignVariables = ["RAFT_ENDPOINTS", "RAFT_TOKEN", "RAFT_TOKEN_FILE", "RAFT_CA", "RAFT_LOCK", "RAFT_FENCE"];
 
     /// <summary>What <c>--help</c> prints.</summary>

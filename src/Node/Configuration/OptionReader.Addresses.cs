@@ -5,7 +5,7 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <content>Where the node listens, and what others are told of it.</content>
+/// <content>The addresses that the node listens on and advertises, and TLS.</content>
 public sealed partial class OptionReader
 {
     private Uri Url(Member? self, TlsOptions? tls)
@@ -28,7 +28,8 @@ public sealed partial class OptionReader
 
     private Uri Checked(string name, Uri url, TlsOptions? tls)
     {
-        if (tls is not { IsOptional: true } && tls is not null != (url.Scheme == Uri.UriSchemeHttps))
+        var hasTls = tls is not null;
+        if (tls is not { IsOptional: true } && hasTls != (url.Scheme == Uri.UriSchemeHttps))
         {
             Fault(name, tls is not null
                 ? $"{Addresses.Show(url)} starts with http: with --tls-cert the API is at https"
@@ -113,7 +114,10 @@ public sealed partial class OptionReader
         return address;
     }
 
-    /// <summary>What counts is where the node listens: what others are told may lead there through somebody else.</summary>
+    /// <summary>
+    /// Requires loopback addresses unless <paramref name="insecure"/> is set. It checks the listening addresses,
+    /// because the advertised ones may belong to an intermediary.
+    /// </summary>
     private void CheckListen(Uri http, PeerAddress peer, IPAddress? listen, bool insecure)
     {
         if (Addresses.CheckListen(http, peer, listen) is { } nowhere)
@@ -147,7 +151,7 @@ public sealed partial class OptionReader
         }
     }
 
-    /// <summary>Names of hosts, separated by commas.</summary>
+    /// <summary>Reads a comma-separated list of host names.</summary>
     private ImmutableArray<string> Hosts(string name)
     {
         if (_stated[name] is not { } stated)

@@ -4,10 +4,13 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <content>Whose cluster the node is of: a new one, or one to join.</content>
+/// <content>The node's cluster: the members of a new one, or the one to join.</content>
 public sealed partial class OptionReader
 {
-    /// <summary>Through whom a new node joins; who is to begin the cluster asks there first whether there is one.</summary>
+    /// <summary>
+    /// Reads the URL through which a new node joins. An initial member first checks there whether the cluster already
+    /// exists.
+    /// </summary>
     private Uri? Join()
     {
         if (_stated["join"] is not { } stated)

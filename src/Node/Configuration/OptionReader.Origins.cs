@@ -5,7 +5,9 @@ namespace RaftCluster.Node.Configuration;
 /// <content>The origins of web pages.</content>
 public sealed partial class OptionReader
 {
-    /// <summary>Origins with commas between, each as a browser writes it in the header <c>Origin</c>.</summary>
+    /// <summary>
+    /// Reads comma-separated origins, and normalizes each to the form that browsers send in the <c>Origin</c> header.
+    /// </summary>
     private ImmutableArray<string> Origins(string name)
     {
         var origins = ImmutableArray.CreateBuilder<string>();

@@ -2,12 +2,15 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <content>Folders and files. One that is there is taken by whatever name it has; nothing is made by a name that nobody meant.</content>
+/// <content>Paths. An existing one is accepted under any name, but nothing is created under a mistyped one.</content>
 public sealed partial class OptionReader
 {
-    /// <summary>A folder that is made when it is not there.</summary>
+    /// <summary>
+    /// Reads the path of a folder that is created if it does not exist. A path that looks mistyped is accepted only if
+    /// the folder already has data.
+    /// </summary>
     /// <param name="name">The option.</param>
-    /// <param name="content">What is in it when it has data.</param>
+    /// <param name="content">A search pattern for the files that show that it has data.</param>
     private string Folder(string name, string content)
     {
         var path = Text(name);
@@ -27,7 +30,7 @@ public sealed partial class OptionReader
         return path;
     }
 
-    /// <summary>A file that somebody made, or that is made by this name for once.</summary>
+    /// <summary>Reads the path of a file. A path that looks mistyped is accepted only if the file exists.</summary>
     private string ExistingFile(string name)
     {
         var path = Text(name);

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Configuration;
 
-/// <content>The version that etcd's clients are told.</content>
+/// <content>The version that is reported to etcd's clients.</content>
 public sealed partial class OptionReader
 {
     private Version EtcdVersion()

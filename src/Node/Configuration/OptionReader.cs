@@ -6,24 +6,26 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>What came of reading the options.</summary>
+/// <summary>The result of reading a node's options.</summary>
 public abstract record OptionsRead
 {
     private OptionsRead()
     {
     }
 
-    /// <summary>They are complete and sound.</summary>
+    /// <summary>The options are complete and valid.</summary>
     public sealed record Sound(NodeOptions Options) : OptionsRead;
 
-    /// <summary>They are not: a line for each fault.</summary>
+    /// <summary>The options are invalid. There is one line for each error.</summary>
     public sealed record Faulty(ImmutableArray<string> Faults) : OptionsRead;
 
-    /// <summary>Something was asked instead of a start: the text that answers it.</summary>
+    /// <summary>The user asked for help or for the version. The program prints this text instead of starting.</summary>
     public sealed record Asked(string Text) : OptionsRead;
 }
 
-/// <summary>Reads and checks the options of a node; every fault is named, not only the first.</summary>
+/// <summary>
+/// Parses and validates a node's options into <see cref="NodeOptions"/>. It reports all errors, not only the first.
+/// </summary>
 public sealed partial class OptionReader
 {
     private readonly List<string> _faults = [];

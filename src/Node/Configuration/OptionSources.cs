@@ -6,10 +6,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>What somebody wrote for an option, and where: the place is named in every complaint.</summary>
+/// <summary>The text that was specified for an option, and its source, which error messages name.</summary>
 internal readonly record struct Stated(string Text, string Where);
 
-/// <summary>Reads what is stated on the command line, in the environment and in the file; judges names, not values.</summary>
+/// <summary>
+/// Collects the options from the command line, the environment and the configuration file, in that order of precedence.
+/// It validates their names; <see cref="OptionReader"/> validates the values.
+/// </summary>
 internal sealed class OptionSources
 {
     private readonly Dictionary<string, Stated> _stated = [];
@@ -22,7 +25,9 @@ internal sealed class OptionSources
 
     public bool Version { get; private set; }
 
-    /// <summary>Whether the file can't be read: then nobody knows what is missing.</summary>
+    /// <summary>
+    /// Whether the configuration file can't be read. Missing options are then not reported, because it may have them.
+    /// </summary>
     public bool IsFileLost { get; private set; }
 
     public static OptionSources Read(IReadOnlyList<string> arguments, IDictionary environment, List<string> faults, List<string> warnings)
@@ -61,7 +66,7 @@ internal sealed class OptionSources
                 _faults.Add(flag.StartsWith('-')
                     ? $"{flag} is not a known option{hint}"
                     : $"'{argument}' is an unexpected argument{hint}");
-                // Its value, if it has one, is no fault of its own.
+                // Skip its value, if it has one, so that it is not reported as a second error.
                 at += assigned < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
             }
             else if (assigned >= 0)
@@ -94,7 +99,10 @@ internal sealed class OptionSources
         }
     }
 
-    /// <summary>A shell leaves the carriage returns of a file with Windows line ends. Those of a path are told, for it may be there by that name.</summary>
+    /// <summary>
+    /// Stores a value unless the option has one. Values are trimmed, because a shell keeps the carriage returns of a
+    /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
+    /// </summary>
     private bool TryState(string name, string text, string where) => _stated.TryAdd(
         name, new Stated(Array.Exists(OptionList.All, line => line.Name == name && line.Value is "FILE" or "FOLDER") ? text : text.Trim(), where));
 
@@ -144,6 +152,7 @@ internal sealed class OptionSources
                 return;
             }
 
+            // The file is readable, so the errors that follow must not mark it as unreadable.
             found = int.MaxValue;
             var names = new HashSet<string>();
             foreach (var property in file.RootElement.EnumerateObject())
@@ -182,7 +191,7 @@ internal sealed class OptionSources
 
         if (!isFirst)
         {
-            // It was always so, and a node that runs with such a file must start again.
+            // Only a warning, because a node that already runs with such a file must be able to restart.
             _warnings.Add(
                 $"{where} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored");
             return;

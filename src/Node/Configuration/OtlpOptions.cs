@@ -10,15 +10,18 @@ public enum OtlpProtocol : byte
     Http = 1,
 }
 
-/// <summary>Where traces are sent, and which. What is null is as OpenTelemetry's own variables (<c>OTEL_*</c>) say, or its defaults.</summary>
+/// <summary>
+/// Where traces are sent, and how they are sampled. A null member falls back to OpenTelemetry's variables
+/// (<c>OTEL_*</c>) or defaults.
+/// </summary>
 /// <param name="Endpoint">The collector.</param>
-/// <param name="Protocol">How it is spoken to.</param>
-/// <param name="Ratio">Which part of the requests that belong to no trace yet begins one, from 0 to 1.</param>
+/// <param name="Protocol">The protocol that the collector expects.</param>
+/// <param name="Ratio">The fraction of requests without a trace that start one, from 0 to 1.</param>
 public sealed record OtlpOptions(Uri? Endpoint, OtlpProtocol? Protocol, double? Ratio)
 {
-    /// <summary>The variable that names a collector to every program.</summary>
+    /// <summary>The standard variable for the collector's address.</summary>
     internal const string Variable = "OTEL_EXPORTER_OTLP_ENDPOINT";
 
-    /// <summary>The variable that names one for traces alone, with its whole path; it wins over <see cref="Variable"/>.</summary>
+    /// <summary>The variable for the complete URL for traces only. It overrides <see cref="Variable"/>.</summary>
     internal const string TracesVariable = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
 }

@@ -3,7 +3,7 @@ using System.Reflection;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>What this program is.</summary>
+/// <summary>This program's version, start time and command name.</summary>
 internal static class Product
 {
     /// <summary>Its version, without the commit it was built from.</summary>
@@ -14,7 +14,10 @@ internal static class Product
     /// <summary>When this process started.</summary>
     public static DateTimeOffset Started { get; } = ReadStart();
 
-    /// <summary>What to type to start a node here: the program's name where it is on the PATH, else where it is.</summary>
+    /// <summary>
+    /// The command that starts a node on this machine: the program's name if it is on the PATH, otherwise its full
+    /// path.
+    /// </summary>
     public static string Command { get; } = FindCommand();
 
     private static string FindCommand()

@@ -3,15 +3,18 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>The addresses that are not of the public internet, after IANA's registries of special purposes.</summary>
+/// <summary>
+/// The networks that are not part of the public internet, according to IANA's special-purpose registries.
+/// <see cref="WebhookAllowList"/> uses them to protect internal addresses.
+/// </summary>
 internal static class SpecialNetworks
 {
-    /// <summary>A network stands before those that contain it.</summary>
+    /// <summary>Each network is listed before the networks that contain it.</summary>
     private static readonly IPNetwork[] _networks =
     [
         .. new[]
         {
-            // Clouds serve a machine's credentials at the single addresses.
+            // The single addresses are cloud metadata services, which serve a machine's credentials.
             "169.254.169.254/32", "169.254.170.2/32", "100.100.100.200/32", "168.63.129.16/32", "fd00:ec2::254/128",
             "0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12",
             "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16", "198.18.0.0/15", "198.51.100.0/24",
@@ -23,7 +26,7 @@ internal static class SpecialNetworks
 
     private static readonly IPNetwork _translated = IPNetwork.Parse("64:ff9b::/96");
 
-    /// <summary>The smallest special network that has an address; null for a public address.</summary>
+    /// <summary>The smallest special network that contains an address; null for a public address.</summary>
     public static IPNetwork? Of(IPAddress address)
     {
         foreach (var network in _networks)
@@ -37,7 +40,10 @@ internal static class SpecialNetworks
         return null;
     }
 
-    /// <summary>The address that a connection reaches: an IPv6 address may only wrap one of IPv4.</summary>
+    /// <summary>
+    /// The address that a connection really reaches: the IPv4 address inside a mapped or translated IPv6 address,
+    /// otherwise the address itself.
+    /// </summary>
     public static IPAddress Unwrap(IPAddress address)
     {
         if (address.AddressFamily != AddressFamily.InterNetworkV6)

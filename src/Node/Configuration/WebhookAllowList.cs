@@ -5,8 +5,9 @@ using System.Net.Sockets;
 namespace RaftCluster.Node.Configuration;
 
 /// <summary>
-/// Where webhooks may go. A name in the list permits its public addresses. Any other address needs its network in the
-/// list, so that whoever controls a name can't point it into the node's own network.
+/// The hosts that webhooks may connect to (<c>--webhook-allow</c>). A name in the list permits only its public
+/// addresses. Any other address needs its network in the list, so that the owner of a name can't point it into the
+/// node's own network.
 /// </summary>
 public sealed class WebhookAllowList
 {
@@ -23,9 +24,9 @@ public sealed class WebhookAllowList
     /// <summary>Whether it allows nothing.</summary>
     public bool IsEmpty => _rules.Length == 0;
 
-    /// <summary>Reads names, addresses and networks with commas between.</summary>
+    /// <summary>Parses a comma-separated list of names, addresses and networks.</summary>
     /// <param name="text">The option's value.</param>
-    /// <param name="fault">Is told what is wrong with an entry.</param>
+    /// <param name="fault">Called with the error of each invalid entry.</param>
     public static WebhookAllowList Read(string text, Action<string> fault)
     {
         List<Rule> rules = [];
@@ -49,8 +50,8 @@ public sealed class WebhookAllowList
         return new([.. rules]);
     }
 
-    /// <summary>Checks a URL as far as that goes without resolving its name.</summary>
-    /// <returns>Why no webhook may go there; null when one may.</returns>
+    /// <summary>Checks a URL as far as possible without resolving its host name.</summary>
+    /// <returns>Why the URL is rejected; null if it is allowed.</returns>
     public string? Refuse(Uri url)
     {
         if (IsEmpty)
@@ -83,7 +84,7 @@ public sealed class WebhookAllowList
         return url.Scheme == Uri.UriSchemeHttp && !Array.Exists(named, rule => rule.IsPlain) ? NeedsTls(url) : null;
     }
 
-    /// <summary>Checks an address that a URL states, or that its name resolves to.</summary>
+    /// <summary>Checks an address that a URL contains, or that its host name resolves to.</summary>
     /// <returns>Why the node must not connect to it; null when it may.</returns>
     public string? Refuse(Uri url, IPAddress address)
     {
@@ -103,7 +104,7 @@ public sealed class WebhookAllowList
             return $"{url.Authority} is not allowed: add {Advice(url)} to {Option} of every node";
         }
 
-        // What stays on this machine needs no encryption.
+        // Loopback traffic needs no encryption.
         var mayBePlain = IPAddress.IsLoopback(address) || named.Concat(networks).Any(rule => rule.IsPlain);
         return url.Scheme == Uri.UriSchemeHttp && !mayBePlain ? NeedsTls(url) : null;
     }
@@ -173,12 +174,15 @@ public sealed class WebhookAllowList
             : null;
     }
 
-    /// <summary>The parser reads <c>10.1</c> as 10.0.0.1 and <c>010.0.0.1</c> as 8.0.0.1, which nobody means.</summary>
+    /// <summary>
+    /// Whether an address is IPv6, or IPv4 in canonical form. The parser reads <c>10.1</c> as 10.0.0.1 and
+    /// <c>010.0.0.1</c> as 8.0.0.1, which users do not intend.
+    /// </summary>
     private static bool IsWrittenOut(string text) =>
         IPAddress.TryParse(text, out var address)
         && (address.AddressFamily == AddressFamily.InterNetworkV6 || address.ToString() == text);
 
-    /// <summary>One entry: a name or a network. The port 0 stands for all.</summary>
+    /// <summary>One entry: a name or a network. Port 0 matches all ports.</summary>
     private sealed record Rule(string? Name, IPNetwork? Network, int Port, bool IsPlain)
     {
         public bool HasPort(int port) => Port == 0 || Port == port;
@@ -191,7 +195,10 @@ public sealed class WebhookAllowList
             _ => host == Name,
         };
 
-        /// <summary>A network that reaches beyond a special one, as 0.0.0.0/0 does, does not open that one.</summary>
+        /// <summary>
+        /// Whether the rule's network contains an address. A network that is wider than the address's special network,
+        /// such as 0.0.0.0/0, does not allow it.
+        /// </summary>
         public bool HasAddress(IPAddress address, IPNetwork? special) =>
             Network is { } network
             && network.BaseAddress.AddressFamily == address.AddressFamily

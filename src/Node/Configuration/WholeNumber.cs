@@ -3,7 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Configuration;
 
-/// <summary>Reads whole numbers in JSON, also as programs write them that have only floats: <c>1000.0</c>.</summary>
+/// <summary>
+/// Reads integers from JSON, including those with a zero fraction (<c>1000.0</c>), as programs that have only floats
+/// write them.
+/// </summary>
 internal static class WholeNumber
 {
     /// <summary>The number; null for anything else, and for one beyond a <see cref="long"/>.</summary>

@@ -9,12 +9,13 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Connections;
 
-/// <summary>Starts Kestrel's server by itself, for the API and for the other nodes.</summary>
+/// <summary>Starts Kestrel without an ASP.NET Core host, for the HTTP port and the peer port.</summary>
 internal static class BareServer
 {
     /// <summary>
-    /// A request goes from the socket to the log, and its answer back, on the thread that has it: each change of threads is a wake-up
-    /// of another one, and on busy processors a turn to wait for. Nothing that answers waits by blocking its thread.
+    /// Creates a socket transport with inline scheduling. A request goes from the socket to the log, and its response
+    /// back, without changing threads: each change costs a wake-up, and on busy processors a wait. This is safe because
+    /// no handler blocks its thread.
     /// </summary>
     public static SocketTransportFactory Sockets(ILoggerFactory logging, long readAhead) =>
         new(
@@ -26,10 +27,12 @@ internal static class BareServer
             }),
             logging);
 
-    /// <summary>Has an address speak TLS, or tell of who speaks in clear while it could.</summary>
-    /// <param name="at">The address.</param>
-    /// <param name="protection">What it speaks that is not in clear; null for nothing.</param>
-    /// <param name="isSecure">Whether this is where TLS is spoken.</param>
+    /// <summary>
+    /// Enables TLS on an endpoint, or tracks the plaintext connections of a port that also offers TLS.
+    /// </summary>
+    /// <param name="at">The endpoint.</param>
+    /// <param name="protection">The port's TLS settings; null if it has no TLS.</param>
+    /// <param name="isSecure">Whether this is the port's TLS endpoint.</param>
     public static void Protect(ListenOptions at, PortProtection? protection, bool isSecure)
     {
         if (isSecure)
@@ -49,7 +52,7 @@ internal static class BareServer
         return next(connection);
     });
 
-    /// <summary>What the server's TLS looks for: services of its own, that a web host would have brought.</summary>
+    /// <summary>Builds the services that Kestrel's TLS needs, which a web host would normally provide.</summary>
     public static IServiceProvider TlsServices(ILoggerFactory logging)
     {
         var host = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -58,10 +61,10 @@ internal static class BareServer
         return host.Build().Services;
     }
 
-    /// <summary>Starts one.</summary>
-    /// <param name="options">Where it listens, among others.</param>
-    /// <param name="transport">Brings its connections.</param>
-    /// <param name="application">Answers its requests.</param>
+    /// <summary>Starts a server.</summary>
+    /// <param name="options">Its options, including where it listens.</param>
+    /// <param name="transport">Accepts its connections.</param>
+    /// <param name="application">Handles its requests.</param>
     /// <param name="logging">Where it logs.</param>
     /// <exception cref="IOException">An address can't be listened on.</exception>
     public static async Task<KestrelServer> StartAsync<TContext>(

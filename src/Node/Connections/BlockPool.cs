@@ -4,14 +4,14 @@ using Microsoft.AspNetCore.Connections.Features;
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
-/// Memory for what the server writes. It asks for as little as nothing, and expects a block then, as the pool of a web host gives;
-/// the shared one would give it nothing.
+/// The memory pool for Kestrel's output. Kestrel may rent zero bytes and expects a whole block, as a web host's pool
+/// returns. The shared pool would return an empty buffer.
 /// </summary>
 internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFeature
 {
     private const int Block = 4096;
 
-    /// <summary>The one that all connections use.</summary>
+    /// <summary>The instance that all connections use.</summary>
     public static readonly BlockPool Instance = new();
 
     /// <inheritdoc/>

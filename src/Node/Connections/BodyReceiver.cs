@@ -5,16 +5,16 @@ using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Connections;
 
-/// <summary>How the receipt of a body ended.</summary>
+/// <summary>The result of receiving a request body.</summary>
 internal enum Receipt
 {
-    /// <summary>All of it is there.</summary>
+    /// <summary>The complete body was received.</summary>
     Whole,
 
     /// <summary>It is longer than its limit.</summary>
     TooLong,
 
-    /// <summary>The bodies of other requests take the memory.</summary>
+    /// <summary>The bodies of other requests have used up the memory budget.</summary>
     NoRoom,
 
     /// <summary>The client stopped sending.</summary>
@@ -22,24 +22,26 @@ internal enum Receipt
 }
 
 /// <summary>
-/// Receives the bodies of requests within their budget, whatever their protocol. The server's flow control does not
-/// bound them: a window opens again for bytes that were only looked at, and each stream of a connection can begin a
-/// body and leave it so.
+/// Receives request bodies within a memory budget, for any protocol. Kestrel's flow control does not bound them: the
+/// window reopens for bytes that were only examined, and every stream of a connection can start a body and leave it
+/// unfinished.
 /// </summary>
 /// <param name="pool">The budget.</param>
 /// <param name="longestStall">How long a client may send nothing in the middle of a body.</param>
 internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
 {
-    /// <summary>A body up to this length is part of what each open request is charged anyway.</summary>
+    /// <summary>
+    /// A body up to this length needs no reservation: the fixed charge for each open request covers it.
+    /// </summary>
     public const int Free = 8 << 10;
 
-    /// <summary>The server ends a stream that stalls within its first block.</summary>
+    /// <summary>Kestrel itself ends a stream that stalls within its first block of this size.</summary>
     private const int Block = 4 << 10;
 
-    /// <summary>What parsing and checking take for one value or name of JSON.</summary>
+    /// <summary>The memory that parsing and validating need for one JSON value or name.</summary>
     private const int PerToken = 32;
 
-    /// <summary>Makes the receiver of a node.</summary>
+    /// <summary>Creates the receiver of a node.</summary>
     public BodyReceiver(NodeBudgets budgets)
         : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsCopies = budgets.Plan.Heap < 2L << 30;
 
@@ -47,16 +49,16 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     public TimeSpan LongestStall => longestStall;
 
     /// <summary>
-    /// Whether a long JSON body also reserves for the row and the entry that its request makes of it. A large heap has
-    /// that to spare.
+    /// Whether a long JSON body also reserves memory for the row and the log entry that are built from it. A large heap
+    /// has enough spare memory for those.
     /// </summary>
     public bool CountsCopies { get; init; }
 
-    /// <summary>What one request counts as at most, so that it fits its owner's share when it is alone.</summary>
+    /// <summary>The maximum that one request is charged, so that a single request fits in its owner's share.</summary>
     private long LargestRequest => pool.Maximum / 8 * 3;
 
     /// <summary>
-    /// Tells the connection that a request has consumed so many bytes of its body in all, or has reserved for them.
+    /// Reports to the connection how many bytes of its body a request has consumed or reserved in total.
     /// </summary>
     public static void ReportRead(HttpContext http, long bytes)
     {
@@ -66,7 +68,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
         }
     }
 
-    /// <summary>Makes an empty reservation that ends with a request.</summary>
+    /// <summary>Creates an empty reservation that is released when the request ends.</summary>
     /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
     public Reservation Open(HttpContext http, string? owner)
@@ -86,7 +88,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
         return TryReserveBeside(http, owner, Math.Min((tokens * PerToken) + copies, LargestRequest - json.Length));
     }
 
-    /// <summary>Reserves for what a request makes of its body, until the request ends.</summary>
+    /// <summary>Reserves additional memory for what a request builds from its body, until the request ends.</summary>
     public bool TryReserveBeside(HttpContext http, string? owner, long bytes) =>
         bytes <= MemoryBudget.Small || Open(http, owner).TryResize(Math.Min(bytes, LargestRequest));
 
@@ -96,7 +98,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
     /// </summary>
     /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
-    /// <param name="longest">The most bytes that the body may have.</param>
+    /// <param name="longest">The maximum length of the body, in bytes.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
     public async ValueTask<(Receipt Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
         HttpContext http, string? owner, int longest, CancellationToken stop)
@@ -131,7 +133,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
 
                 if (receipt != Receipt.Whole)
                 {
-                    // At once, so that of many bodies that arrive together some get through.
+                    // Release the memory at once, so that some of many concurrent bodies can complete.
                     memory?.Dispose();
                     reader.AdvanceTo(read.Buffer.End);
                     return (receipt, default);

@@ -3,9 +3,11 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftCluster.Node.Connections;
 
-/// <summary>Listens as another transport does, and gives each connection a place.</summary>
-/// <param name="transport">Brings the connections.</param>
-/// <param name="places">The places.</param>
+/// <summary>
+/// Wraps a transport to limit its connections: each accepted connection must get a slot, or it is closed.
+/// </summary>
+/// <param name="transport">The transport that accepts the connections.</param>
+/// <param name="places">The port's slots.</param>
 internal sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionPlaces places)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {

@@ -3,10 +3,11 @@ using RaftCluster.Node.Budgets;
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
-/// Who pays for one connection. A connection with a request under way can't be closed to make room, so its socket and
-/// its memory count against that request's caller. The pool of connections is then left to idle and new ones.
+/// Tracks which budgets one connection is charged to. A connection with a request in progress can't be closed for a new
+/// one, so its socket and memory count against that request's caller. That leaves the pool of connections to idle and
+/// new ones.
 /// </summary>
-/// <param name="idle">Its reservation in that pool; null at the port for peers.</param>
+/// <param name="idle">Its reservation in the pool of connections; null on the peer port.</param>
 internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
 {
     private readonly Lock _gate = new();
@@ -15,15 +16,15 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
     private int _streams;
     private bool _isDisposed;
 
-    /// <summary>How many requests stay open on it.</summary>
+    /// <summary>How many long-lived requests (streams) are open on it.</summary>
     public int Streams => Volatile.Read(ref _streams);
 
-    /// <summary>Whether a caller pays for its short requests.</summary>
+    /// <summary>Whether a caller is charged for its short requests.</summary>
     public bool CoversShortRequests => Volatile.Read(ref _ofShortRequests) is not null;
 
     /// <summary>
-    /// Charges a caller until <see cref="EndShortRequests"/>. Such a request lasts as long as its client likes, by
-    /// sending or reading slowly.
+    /// Charges a caller until <see cref="EndShortRequests"/>. This is needed because a client can prolong even a short
+    /// request, by sending or reading slowly.
     /// </summary>
     public bool TryCoverShortRequests(NodeBudgets budgets, string owner)
     {
@@ -46,7 +47,7 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
         }
     }
 
-    /// <summary>Its last short request has ended.</summary>
+    /// <summary>Releases the charge after the last short request has ended.</summary>
     public void EndShortRequests()
     {
         lock (_gate)
@@ -55,11 +56,14 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
         }
     }
 
-    /// <summary>A request stays open. The first one pays for the connection, until the last one has ended.</summary>
+    /// <summary>
+    /// Registers a long-lived request. The caller of the first one is charged for the connection until the last one has
+    /// ended.
+    /// </summary>
     /// <param name="budgets">The node's budgets.</param>
-    /// <param name="owner">Its caller; null where nodes ask for no tokens.</param>
+    /// <param name="owner">Its caller; null if the node requires no tokens.</param>
     /// <param name="memoryOwner">Whose share of the memory for streams it counts against.</param>
-    /// <returns>The pool that has rejected it; null when it may go on.</returns>
+    /// <returns>The pool that rejected it; null if it is admitted.</returns>
     public MemoryBudget? BeginStream(NodeBudgets budgets, string? owner, string memoryOwner)
     {
         lock (_gate)

@@ -1,24 +1,26 @@
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
-/// How many connections a node takes at a time. Each is an open file, and the log and the rows need some too: without them the node
-/// could not go on.
+/// The maximum numbers of connections that a node accepts. Each connection is an open file, and enough files must
+/// remain for the log and the rows, or the node could not continue.
 /// </summary>
-/// <param name="Http">From clients.</param>
-/// <param name="Peers">From other nodes.</param>
+/// <param name="Http">The limit for connections from clients.</param>
+/// <param name="Peers">The limit for connections from other nodes.</param>
 /// <param name="Files">How many files the node may have open in all.</param>
 internal sealed record ConnectionLimits(int Http, int Peers, long Files)
 {
-    /// <summary>More than that nobody gets by default: each takes memory, too.</summary>
+    /// <summary>The cap on the default limit, because each connection also takes memory.</summary>
     public const int MostHttp = 32_768;
 
     private const int MostPeers = 1024;
 
-    /// <summary>Those of this process as it is now: with its libraries open, and no connection yet.</summary>
+    /// <summary>
+    /// Computes the limits of this process. Call it when its libraries are loaded and it has no connection yet.
+    /// </summary>
     /// <param name="stated">How many connections clients may have; null for half of the files that are left.</param>
     public static ConnectionLimits OfProcess(int? stated) => Of(OpenFiles.Limit, OpenFiles.CountUsed(), stated);
 
-    /// <summary>Makes them.</summary>
+    /// <summary>Computes the limits from a number of files.</summary>
     /// <param name="files">How many files the node may have open.</param>
     /// <param name="used">How many it has open without any connection.</param>
     /// <param name="stated">How many connections clients may have; null for half of the files that are left.</param>
@@ -26,7 +28,7 @@ internal sealed record ConnectionLimits(int Http, int Peers, long Files)
     {
         var left = Math.Max(1, files - used);
         var peers = (int)Math.Clamp(left / 8, 1, MostPeers);
-        // What is stated counts as long as a quarter of them stays with the node itself.
+        // A specified limit is capped so that a quarter of the files remain for the node itself.
         var http = stated is { } most ? Math.Min(most, (left * 3 / 4) - peers) : Math.Min(MostHttp, left / 2);
         return new ConnectionLimits((int)Math.Max(1, http), peers, files);
     }

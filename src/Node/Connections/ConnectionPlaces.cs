@@ -5,17 +5,21 @@ using RaftCluster.Node.Budgets;
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
-/// The places for connections at one port. When all are taken, those go first on which nobody ever asked anything, then those that have been
-/// idle the longest; who works is left alone. When all work, new ones are refused. The newest unused ones go last, so
-/// that new connections do not push each other out before their first request is read.
+/// Limits the connections of one port to a number of slots. When all slots are taken, it closes connections that never
+/// sent a request, and then those that have been idle the longest. Busy connections are never closed; if all are busy,
+/// new ones are rejected. The newest unused connections are closed last, so that new connections do not evict each
+/// other before their first request is read.
 /// </summary>
-/// <param name="port">What the port is called.</param>
-/// <param name="most">How many places there are.</param>
+/// <param name="port">The port's name.</param>
+/// <param name="most">The number of slots.</param>
 /// <param name="time">The clock.</param>
-/// <param name="log">Where it is told that they are all taken.</param>
+/// <param name="log">Gets a warning when all slots are taken.</param>
 internal sealed partial class ConnectionPlaces(string port, int most, TimeProvider time, ILogger log)
 {
-    /// <summary>A connection that was used is not idle before: its client may be about to ask again.</summary>
+    /// <summary>
+    /// How long a used connection must be idle before it may be closed. Until then its client may be about to send
+    /// again.
+    /// </summary>
     private static readonly TimeSpan _idle = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -29,13 +33,13 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     private long _refused;
     private long _told;
 
-    /// <summary>Told when a connection has left, to who waits for its place.</summary>
+    /// <summary>Completed when a connection leaves, to wake the caller that waits for a slot.</summary>
     private TaskCompletionSource? _left;
 
-    /// <summary>What the port is called.</summary>
+    /// <summary>The port's name.</summary>
     public string Port => port;
 
-    /// <summary>How many places there are.</summary>
+    /// <summary>The number of slots.</summary>
     public int Most => most;
 
     /// <summary>The budget that each connection reserves its memory from; null for none.</summary>
@@ -44,26 +48,29 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     /// <summary>The budget for the bytes that no request has read; null for none.</summary>
     public MemoryBudget? UnreadInput { get; init; }
 
-    /// <summary>The budget for TLS handshakes; null where the number of places bounds them.</summary>
+    /// <summary>The budget for TLS handshakes; null where the number of slots bounds them.</summary>
     public MemoryBudget? Handshakes { get; init; }
 
-    /// <summary>Beyond so many connections, callers must share them. Below, requests take no lock for that.</summary>
+    /// <summary>
+    /// With more connections than this, busy ones count against their callers' shares. Below it, requests skip that and
+    /// its lock.
+    /// </summary>
     public long Crowd { get; init; } = long.MaxValue;
 
-    /// <summary>How many are taken.</summary>
+    /// <summary>How many slots are taken.</summary>
     public int Taken => Volatile.Read(ref _taken);
 
-    /// <summary>How many connections were closed to make room.</summary>
+    /// <summary>How many connections were closed to free a slot.</summary>
     public long Closed => Volatile.Read(ref _closed);
 
-    /// <summary>How many were refused.</summary>
+    /// <summary>How many were rejected.</summary>
     public long Refused => Volatile.Read(ref _refused);
 
     /// <summary>
-    /// Gives a connection a place; one call at a time. When others must go first it waits until they have: a connection that is being closed
-    /// is an open file still.
+    /// Gives a connection a slot. Calls must not overlap. If other connections must be closed first, it waits until
+    /// they are, because a closing connection is still an open file.
     /// </summary>
-    /// <returns>Null when there is none: it was refused.</returns>
+    /// <returns>Null if no slot could be freed and the connection was rejected.</returns>
     public async ValueTask<HeldConnection?> TakeAsync(ConnectionContext connection)
     {
         var memory = Memory?.Open();
@@ -72,6 +79,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
             Tell();
             var left = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             Volatile.Write(ref _left, left);
+            // Try again, because a connection may have left before the signal was published.
             if (TryReserve(memory))
             {
                 break;
@@ -87,7 +95,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
 
                 if (hasNew)
                 {
-                    // Within a second each of them is used, or can be closed.
+                    // Within a second, each unused connection is either used or can be closed.
                     await Task.Delay(_pause, time);
                     continue;
                 }
@@ -111,7 +119,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
         return held;
     }
 
-    /// <summary>A connection is closed, and its file with it.</summary>
+    /// <summary>Frees the slot of a connection whose socket has been closed.</summary>
     public void Leave(HeldConnection connection)
     {
         lock (_leaving)
@@ -131,8 +139,10 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
     private bool TryReserve(Reservation? memory) =>
         Taken < most && memory?.TryResize(NodeBudgets.ConnectionBytes) != false;
 
-    /// <summary>Closes some at a time: to look for them takes longer than to close them.</summary>
-    /// <returns>Whether there are unused connections, which can be closed soon at the latest.</returns>
+    /// <summary>
+    /// Closes idle connections, several at a time, because finding them takes longer than closing them.
+    /// </summary>
+    /// <returns>Whether there are unused connections, which can be closed now or soon.</returns>
     private bool MakeRoom()
     {
         var idle = _held.Keys.Where(held => !held.IsClosing && !held.IsBusy).OrderBy(held => held.IdleSince).ToList();
@@ -149,7 +159,7 @@ internal sealed partial class ConnectionPlaces(string port, int most, TimeProvid
             {
                 if (!_held.ContainsKey(held))
                 {
-                    // It went by itself meanwhile.
+                    // It has closed by itself meanwhile.
                     continue;
                 }
 

@@ -12,23 +12,23 @@ namespace RaftCluster.Node.Connections;
 /// <param name="time">The clock.</param>
 internal sealed class Handshakes(MemoryBudget pool, TimeProvider time)
 {
-    /// <summary>The longest message of a handshake, and the buffers around it.</summary>
+    /// <summary>The memory charged for one handshake: its longest message, and the buffers around it.</summary>
     public const int Cost = 192 << 10;
 
     /// <summary>
-    /// While some wait, older handshakes are closed. That includes those which wait themselves, or a queue of stalled
-    /// ones would keep honest clients out for much longer.
+    /// While handshakes wait for memory, those older than this are closed. That includes the waiting ones, or a queue
+    /// of stalled handshakes would keep honest clients out for much longer.
     /// </summary>
     private static readonly TimeSpan _maximumWhileCrowded = TimeSpan.FromSeconds(4);
 
-    /// <summary>Makes the step after TLS, which ends the reservation.</summary>
+    /// <summary>Creates the middleware that runs after TLS and releases the reservation.</summary>
     public static ConnectionDelegate After(ConnectionDelegate next) => connection =>
     {
         connection.Features.Get<Handshake>()?.Finish();
         return next(connection);
     };
 
-    /// <summary>Makes the step before TLS.</summary>
+    /// <summary>Creates the middleware that runs before TLS and reserves the memory.</summary>
     public ConnectionDelegate Before(ConnectionDelegate next) => connection => RunAsync(connection, next);
 
     private async Task RunAsync(ConnectionContext connection, ConnectionDelegate next)
@@ -44,7 +44,7 @@ internal sealed class Handshakes(MemoryBudget pool, TimeProvider time)
         }
         catch (OperationCanceledException)
         {
-            // The connection is closed, and nobody is left to tell.
+            // The connection is closed, so there is nobody to report to.
             return;
         }
 

@@ -7,9 +7,12 @@ using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Connections;
 
-/// <summary>A connection that has its place among a port's, until it is disposed of.</summary>
+/// <summary>
+/// Wraps a connection that occupies one of a port's slots until it is disposed. It tracks the requests in progress, so
+/// that <see cref="ConnectionPlaces"/> can find idle connections, and owns the connection's reservations.
+/// </summary>
 /// <param name="connection">The connection.</param>
-/// <param name="places">Where it has its place.</param>
+/// <param name="places">The slots of its port.</param>
 /// <param name="time">The clock.</param>
 /// <param name="memory">Its reservation in the pool of connections; null at the port for peers.</param>
 internal sealed class HeldConnection(
@@ -20,13 +23,15 @@ internal sealed class HeldConnection(
     private int _isTrimmed;
     private long _since = time.GetTimestamp();
 
-    /// <summary>Who pays for it.</summary>
+    /// <summary>The budgets that it is charged to.</summary>
     public ConnectionCharges Charges { get; } = new(memory);
 
-    /// <summary>How many requests have begun on it. Those of HTTP/2 that begin together may count as one.</summary>
+    /// <summary>
+    /// How many requests have started on it. HTTP/2 requests that start concurrently may count as one.
+    /// </summary>
     public long Requests { get; private set; }
 
-    /// <summary>Whether something was asked on it yet.</summary>
+    /// <summary>Whether it has had a request yet.</summary>
     public bool WasUsed => Requests > 0;
 
     /// <summary>Its reservation for what it has received and no request has read; null at the port for peers.</summary>
@@ -35,10 +40,10 @@ internal sealed class HeldConnection(
     /// <summary>Counts those bytes in HTTP/2; null in HTTP/1.1.</summary>
     public UnreadBytes? Unread { get; private set; }
 
-    /// <summary>Whether something is under way on it.</summary>
+    /// <summary>Whether a request is in progress on it.</summary>
     public bool IsBusy => Volatile.Read(ref _underWay) > 0;
 
-    /// <summary>Whether it is being closed to make room.</summary>
+    /// <summary>Whether it is being closed to free its slot.</summary>
     public bool IsClosing { get; set; }
 
     /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
@@ -49,7 +54,7 @@ internal sealed class HeldConnection(
 
     private int ShortRequests => Volatile.Read(ref _underWay) - Charges.Streams;
 
-    /// <summary>Since when nothing is under way on it, as the clock's timestamp.</summary>
+    /// <summary>The timestamp at which its last request ended, or at which it was accepted.</summary>
     public long IdleSince => Volatile.Read(ref _since);
 
     /// <inheritdoc/>
@@ -97,7 +102,9 @@ internal sealed class HeldConnection(
         set => connection.RemoteEndPoint = value;
     }
 
-    /// <summary>Begins to count its unread bytes by request. If it waits for memory, it tries each second.</summary>
+    /// <summary>
+    /// Starts counting its unread bytes per request. A connection that waits for memory retries every second.
+    /// </summary>
     public UnreadBytes CountUnread()
     {
         var unread = new UnreadBytes(Input!);
@@ -105,14 +112,16 @@ internal sealed class HeldConnection(
         return Unread = unread;
     }
 
-    /// <summary>Something begins on it: it is not closed to make room before that has ended.</summary>
+    /// <summary>
+    /// Marks the start of a request. The connection is not closed for a new one until <see cref="End"/> is called.
+    /// </summary>
     public void Begin()
     {
         Interlocked.Increment(ref _underWay);
         Requests++;
     }
 
-    /// <summary>What began has ended.</summary>
+    /// <summary>Marks the end of a request.</summary>
     public void End()
     {
         Volatile.Write(ref _since, time.GetTimestamp());
@@ -121,7 +130,7 @@ internal sealed class HeldConnection(
     }
 
     /// <summary>
-    /// Reserves memory for all of its short requests. What they no longer need goes back each second.
+    /// Reserves memory for all of its short requests. Memory that is no longer needed is released every second.
     /// </summary>
     public bool TryCoverRequests(MemoryBudget pool, string owner)
     {
@@ -133,7 +142,9 @@ internal sealed class HeldConnection(
         return _slots.TryCover(ShortRequests, pool, owner);
     }
 
-    /// <summary>Ends the charge for its short requests if it has none left, also since one became a stream.</summary>
+    /// <summary>
+    /// Releases the charge for its short requests if none is left, which also happens when one becomes a stream.
+    /// </summary>
     public void ReleaseOwnerIfIdle()
     {
         if (Charges.CoversShortRequests && ShortRequests <= 0)

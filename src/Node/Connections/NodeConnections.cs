@@ -3,14 +3,14 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Connections;
 
-/// <summary>The places for connections at both ports of a node.</summary>
+/// <summary>The connection slots of a node's two ports, and the budgets that follow from the same limits.</summary>
 internal sealed class NodeConnections
 {
-    /// <summary>Makes them.</summary>
-    /// <param name="limits">How many there are.</param>
-    /// <param name="logging">Where it is told that they are all taken.</param>
+    /// <summary>Creates the slots and the budgets.</summary>
+    /// <param name="limits">The numbers of slots.</param>
+    /// <param name="logging">Creates the logger that warns when all slots are taken.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="plan">How the heap is divided; null for as by default.</param>
+    /// <param name="plan">How the heap is divided; null for the default.</param>
     public NodeConnections(ConnectionLimits limits, ILoggerFactory logging, TimeProvider time, MemoryPlan? plan = null)
     {
         var log = logging.CreateLogger("RaftCluster.Node.Connections");
@@ -26,15 +26,15 @@ internal sealed class NodeConnections
         Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
     }
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The numbers of slots.</summary>
     public ConnectionLimits Limits { get; }
 
     /// <summary>The node's budgets, whose files follow from these limits.</summary>
     public NodeBudgets Budgets { get; }
 
-    /// <summary>For clients.</summary>
+    /// <summary>The slots for clients.</summary>
     public ConnectionPlaces Http { get; }
 
-    /// <summary>For other nodes.</summary>
+    /// <summary>The slots for other nodes.</summary>
     public ConnectionPlaces Peers { get; }
 }

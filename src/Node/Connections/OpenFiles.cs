@@ -2,10 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Connections;
 
-/// <summary>How many files a process may have open, connections among them.</summary>
+/// <summary>Reads the process's limit on open files, which include sockets, and how many are in use.</summary>
 internal static partial class OpenFiles
 {
-    /// <summary>What counts where the system states no limit.</summary>
+    /// <summary>The limit that is assumed if the system reports none.</summary>
     public const long Unstated = 1 << 20;
 
     // Linux's RLIMIT_NOFILE, on the processors that .NET runs on.
@@ -16,7 +16,7 @@ internal static partial class OpenFiles
     /// </summary>
     public static long Limit { get; } = Raise();
 
-    /// <summary>How many are open; 0 where that can't be told.</summary>
+    /// <summary>How many files are open; 0 if the system does not report that.</summary>
     public static int CountUsed() => OperatingSystem.IsLinux() ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
 
     private static long Raise()

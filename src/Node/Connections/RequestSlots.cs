@@ -3,12 +3,12 @@ using RaftCluster.Node.Budgets;
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
-/// The memory for the requests that one HTTP/2 connection has open together. It is reserved several requests at a time
-/// and given back later, so that a busy connection's requests only compare two numbers.
+/// Reserves memory for the concurrent requests of one HTTP/2 connection. It reserves for several requests at a time and
+/// releases lazily, so that a request on a busy connection only compares two numbers.
 /// </summary>
 internal sealed class RequestSlots
 {
-    /// <summary>What the server and the node hold for an open request, with a short body and response.</summary>
+    /// <summary>The memory that Kestrel and the node use for an open request with a short body and response.</summary>
     public const int Cost = 16 << 10;
 
     private const int Step = 4;
@@ -19,7 +19,7 @@ internal sealed class RequestSlots
     /// <summary>How many requests it covers. The first is part of the connection's own cost.</summary>
     public int Count => _count;
 
-    /// <summary>Reserves until it covers so many requests.</summary>
+    /// <summary>Grows the reservation until it covers this many requests.</summary>
     public bool TryCover(int requests, MemoryBudget pool, string? owner)
     {
         lock (_steps)
@@ -39,7 +39,7 @@ internal sealed class RequestSlots
         }
     }
 
-    /// <summary>Gives back what so many requests do not need.</summary>
+    /// <summary>Releases the memory that this many requests do not need.</summary>
     public void Trim(int requests)
     {
         lock (_steps)

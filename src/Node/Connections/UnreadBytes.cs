@@ -3,13 +3,13 @@ using RaftCluster.Node.Budgets;
 namespace RaftCluster.Node.Connections;
 
 /// <summary>
-/// Reserves for the bytes that the server holds of one HTTP/2 connection's requests, and that no request has read. Flow
-/// control lets each connection send megabytes of them. Safe from any thread.
+/// Reserves memory for the bytes that Kestrel has buffered on one HTTP/2 connection and that no request has read yet.
+/// Flow control lets each connection send megabytes of them. Thread-safe.
 /// </summary>
 /// <param name="memory">The connection's reservation.</param>
 internal sealed class UnreadBytes(Reservation memory)
 {
-    /// <summary>So many bytes are part of what each connection is charged anyway.</summary>
+    /// <summary>This many bytes need no reservation: the fixed charge for each connection covers them.</summary>
     public const int Free = 16 << 10;
 
     private const int Step = 32 << 10;
@@ -21,9 +21,9 @@ internal sealed class UnreadBytes(Reservation memory)
     /// <summary>Whether the connection has enough reserved, so that it may receive more.</summary>
     public bool IsReserved => Volatile.Read(ref _total) <= Free + memory.Amount;
 
-    /// <summary>Counts what the headers of a request take, until it ends.</summary>
+    /// <summary>Counts the memory of a request's headers, until the request ends.</summary>
     /// <param name="stream">The request's stream.</param>
-    /// <param name="bytes">What they take.</param>
+    /// <param name="bytes">Their size.</param>
     /// <param name="isNew">Whether they begin the request.</param>
     public void AddHeaders(int stream, long bytes, bool isNew)
     {
@@ -48,7 +48,7 @@ internal sealed class UnreadBytes(Reservation memory)
         }
     }
 
-    /// <summary>A request has consumed so many bytes of its body in all, or has reserved for them.</summary>
+    /// <summary>Records how many bytes of its body a request has consumed or reserved in total.</summary>
     public void SetRead(int stream, long bytes)
     {
         lock (_streams)
@@ -60,7 +60,7 @@ internal sealed class UnreadBytes(Reservation memory)
         }
     }
 
-    /// <summary>A request has ended.</summary>
+    /// <summary>Stops counting for a request that has ended.</summary>
     public void Remove(int stream)
     {
         lock (_streams)
@@ -73,7 +73,7 @@ internal sealed class UnreadBytes(Reservation memory)
     }
 
     /// <summary>Reserves for all that is unread.</summary>
-    /// <returns>Null when it has; otherwise a task that ends when requests have read some.</returns>
+    /// <returns>Null on success; otherwise a task that completes when requests have read some of the bytes.</returns>
     public Task? Reserve()
     {
         lock (_streams)
@@ -88,7 +88,7 @@ internal sealed class UnreadBytes(Reservation memory)
         }
     }
 
-    /// <summary>Ends the task that <see cref="Reserve"/> has returned.</summary>
+    /// <summary>Completes the task that <see cref="Reserve"/> has returned.</summary>
     public void Wake()
     {
         lock (_streams)

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// The newest read index that this node has applied. Every write acknowledged before its round
-/// began is here, so the time since then is an upper bound of how far behind this copy is.
+/// Tracks how stale this node's replica can be, for bounded reads. It records when the round of the newest applied read
+/// index started. Every write acknowledged before that is here, so the time since then is an upper bound.
 /// </summary>
 public sealed class Freshness(TimeProvider time)
 {
@@ -12,10 +12,10 @@ public sealed class Freshness(TimeProvider time)
 
     private long _begunAt = Never;
 
-    /// <summary>How far behind the leader this copy is at most; null while nothing is known.</summary>
+    /// <summary>How far this replica is behind the leader at most; null while nothing is known.</summary>
     public TimeSpan? Staleness => Volatile.Read(ref _begunAt) is not Never and var begunAt ? time.GetElapsedTime(begunAt) : null;
 
-    /// <summary>Notes a read index that has been applied here.</summary>
+    /// <summary>Records a read index that has been applied here.</summary>
     public void Note(ReadIndex applied)
     {
         for (var seen = Volatile.Read(ref _begunAt); seen < applied.BegunAt; seen = Volatile.Read(ref _begunAt))

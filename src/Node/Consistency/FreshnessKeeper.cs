@@ -1,12 +1,12 @@
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// Asks for a read index when no read has lately, so that an idle node knows how fresh it is and a bounded
-/// read is usually served at once.
+/// Requests a read index when no read has done so lately, so that an idle node knows how fresh it is and can usually
+/// serve a bounded read at once.
 /// </summary>
 public sealed class FreshnessKeeper : IAsyncDisposable
 {
-    /// <summary>How old the newest read index may become before a new one is asked for.</summary>
+    /// <summary>How old the newest read index may become before a new one is requested.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(1);
@@ -14,7 +14,7 @@ public sealed class FreshnessKeeper : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _run;
 
-    /// <summary>Starts.</summary>
+    /// <summary>Starts the background task.</summary>
     public FreshnessKeeper(ReadGate gate, Freshness freshness, TimeProvider time) =>
         _run = BackgroundTasks.RunAsync(
             "freshness", OnFailure.Restart, stop => RunAsync(gate, freshness, time, stop), _stop.Token);
@@ -39,7 +39,7 @@ public sealed class FreshnessKeeper : IAsyncDisposable
 
             using var limit = new CancellationTokenSource(_timeLimit, time);
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop, limit.Token);
-            // A read index that does not come is no event: the staleness grows, and that is what readers are told.
+            // A failure needs no handling: the staleness grows, and readers see that.
             await gate.ConfirmAsync(expiry.Token);
         }
     }

@@ -4,9 +4,9 @@ using RaftCluster.Node.Budgets;
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// Threads of their own for reads that go through many rows. The thread pool is what agreement runs on, and it has few threads: some
-/// long reads at a time would have heartbeats wait behind them. So a read begins where its request came, and one that takes longer
-/// goes on here, in turns with the others. The turns go round the lanes, so one caller's backlog delays no other.
+/// Dedicated threads for reads that scan many rows. Consensus runs on the thread pool, which has few threads, so
+/// several long reads there would delay heartbeats. A read starts on its request's thread, and continues here in time
+/// slices if it takes longer. The slices go round-robin over the lanes, so one caller's backlog delays no other.
 /// </summary>
 internal sealed class LongReads : IDisposable
 {
@@ -18,23 +18,23 @@ internal sealed class LongReads : IDisposable
     private int _threads;
     private bool _isOver;
 
-    /// <summary>Makes them; a thread is started when it is needed first.</summary>
-    /// <param name="most">How many there are at most; null for all processors but one.</param>
+    /// <summary>Creates the pool. Threads are started on demand.</summary>
+    /// <param name="most">The maximum number of threads; null for all processors but one.</param>
     public LongReads(int? most = null) => _most = most ?? Math.Max(1, Environment.ProcessorCount - 1);
 
-    /// <summary>Whether some read waits for its turn.</summary>
+    /// <summary>Whether some read waits for a time slice.</summary>
     public bool AnyWaits => _ready.CurrentCount > 0;
 
     /// <summary>
-    /// The memory for rows that requests hold while they wait for a turn here, or for room for their answer. While it
-    /// is full, no further read of many rows begins.
+    /// The memory for the rows that requests hold while they wait for a time slice, or for memory for their response.
+    /// While it is full, no further read of many rows starts.
     /// </summary>
     public MemoryBudget Waiting { get; init; } = new("waiting-rows", long.MaxValue);
 
-    /// <summary>Measures the turns. A simulation stops this clock, so that its reads stay on its one thread.</summary>
+    /// <summary>The clock for time slices. A simulation stops it, so that its reads stay on its one thread.</summary>
     public Func<long> Milliseconds { get; set; } = static () => Environment.TickCount64;
 
-    /// <summary>Has a read go on, behind those that wait in its lane.</summary>
+    /// <summary>Queues a read's continuation in its lane.</summary>
     public void Enqueue(ReadLane lane, Action read)
     {
         lock (_gate)
@@ -59,7 +59,7 @@ internal sealed class LongReads : IDisposable
             }
         }
 
-        // The node stops: what is still read ends elsewhere.
+        // The node is stopping, so the read finishes on the thread pool.
         _ = ThreadPool.UnsafeQueueUserWorkItem(static next => next(), read, preferLocal: false);
     }
 
@@ -83,7 +83,7 @@ internal sealed class LongReads : IDisposable
             _ready.Wait();
             if (TakeNext() is not { } next)
             {
-                // Only its end wakes a thread for nothing.
+                // Only disposal wakes a thread without work.
                 return;
             }
 
@@ -116,26 +116,28 @@ internal sealed class LongReads : IDisposable
     }
 }
 
-/// <summary>The long reads that wait behind each other.</summary>
-/// <param name="Caller">Their token; null for the node's own reads, and where nobody needs a token.</param>
+/// <summary>Identifies a queue of long reads.</summary>
+/// <param name="Caller">The caller's token; null for the node's own reads, and where no token is required.</param>
 /// <param name="ChecksWrite">Whether they check writes, which must not wait for their caller's other reads.</param>
 internal readonly record struct ReadLane(string? Caller, bool ChecksWrite);
 
 /// <summary>
-/// How long a read has held its thread. Whoever goes through rows asks <see cref="IsOver"/> after each, and awaits
-/// <see cref="GoOnAsync(CancellationToken)"/> when it is.
+/// The time slice of one read. Code that scans rows checks <see cref="IsOver"/> after each row, and awaits
+/// <see cref="GoOnAsync(CancellationToken)"/> when it is true.
 /// </summary>
-/// <param name="threads">Where it goes on.</param>
-/// <param name="lane">Where it waits.</param>
+/// <param name="threads">The threads on which the read continues.</param>
+/// <param name="lane">The lane in which it waits.</param>
 internal sealed class Pace(LongReads threads, ReadLane lane = default)
 {
     /// <summary>How long a read may hold a thread of the pool: most are done by then.</summary>
     private const long FirstTurn = 1;
 
-    /// <summary>How long a turn on a thread of its own is, when others wait.</summary>
+    /// <summary>The length of a slice on a dedicated thread, in milliseconds, when other reads wait.</summary>
     private const long Turn = 5;
 
-    /// <summary>How much longer a turn lasts while nobody waits. Between turns a read notices that its client is gone.</summary>
+    /// <summary>
+    /// How much longer a slice lasts while no read waits. Between slices, a read notices that its client is gone.
+    /// </summary>
     private const long Overtime = 50;
 
     private const int RowsBetweenLooks = 16;
@@ -147,29 +149,31 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     /// <summary>Whether the read has left the thread pool.</summary>
     public bool IsLong { get; private set; }
 
-    /// <summary>Counts a row, or another small step, and says whether the turn is over.</summary>
+    /// <summary>Counts a row, or another small step, and returns whether the slice has expired.</summary>
     public bool IsOver => ++_rows % RowsBetweenLooks == 0 && IsLate;
 
-    /// <summary>As <see cref="IsOver"/>, after a step that may have taken long by itself.</summary>
+    /// <summary>Like <see cref="IsOver"/>, after a step that may have taken long by itself.</summary>
     public bool IsLate => threads.Milliseconds() - _end is > 0 and var late
         && (!IsLong || threads.AnyWaits || late > Overtime);
 
-    /// <summary>Goes on when it is this read's turn again.</summary>
-    /// <param name="aborted">Cancelled when nobody waits for it any more.</param>
+    /// <summary>Yields the thread, and continues with this read's next slice.</summary>
+    /// <param name="aborted">Cancelled when the client no longer waits.</param>
     public NextTurn GoOnAsync(CancellationToken aborted) => GoOnAsync(held: 0, aborted);
 
-    /// <summary>The same for a read that holds so many bytes of rows meanwhile.</summary>
+    /// <summary>Yields the thread while the read holds so many bytes of rows.</summary>
     public NextTurn GoOnAsync(long held, CancellationToken aborted)
     {
         aborted.ThrowIfCancellationRequested();
         return new NextTurn(this, held);
     }
 
-    /// <summary>Gives the thread back when the read has ended: what its connection asks next is not for here.</summary>
+    /// <summary>
+    /// Returns to the thread pool when the read has ended, so that the connection's next request does not run here.
+    /// </summary>
     /// <remarks>An async method could finish on the pool before its caller awaits it, and the caller would keep the thread.</remarks>
     public ConfiguredTaskAwaitable EndAsync() => Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
-    /// <summary>The wait for a turn.</summary>
+    /// <summary>The awaitable for the next slice.</summary>
     internal readonly struct NextTurn(Pace pace, long held) : ICriticalNotifyCompletion
     {
         public bool IsCompleted => false;

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// The only way to a row: holds a read until this copy is as fresh as the reader asks. The view must be taken
-/// after the gate opened; one taken before may lack what the gate waited for.
+/// Every read of rows passes here, and waits until this node's replica is as fresh as the reader requests. The view
+/// must be taken after the gate has opened, because an earlier one may lack what the gate waited for.
 /// </summary>
 public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshness freshness)
 {
-    /// <summary>Waits until the copy is fresh enough.</summary>
-    /// <param name="terms">What the reader asks for.</param>
+    /// <summary>Waits until the replica is fresh enough.</summary>
+    /// <param name="terms">The requested freshness.</param>
     /// <param name="cancellation">Cancelled when the reader waits no longer.</param>
     public ValueTask<Passage> OpenAsync(ReadFreshness terms, CancellationToken cancellation) => terms.Consistency switch
     {
@@ -20,8 +20,8 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
         ReadConsistency.Local => new(Passage.Open),
         ReadConsistency.Session => WaitForRevisionAsync(terms.SeenRevision, cancellation),
         ReadConsistency.Bounded when freshness.Staleness is { } staleness && staleness <= terms.MaxStaleness => new(Passage.Open),
-        // A fresh proof also answers a bounded read. What the read waits for the proof may exceed its bound by nothing:
-        // the proof begins after the read did.
+        // A new confirmation also satisfies a bounded read, however long it takes, because it starts after the read
+        // did.
         ReadConsistency.Bounded or ReadConsistency.Linearizable => ConfirmAsync(cancellation),
         _ => throw new InvariantException($"unknown consistency {terms.Consistency}"),
     };
@@ -40,7 +40,7 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
         }
     }
 
-    /// <summary>Proves leadership and waits until what was acknowledged before the proof is applied here.</summary>
+    /// <summary>Gets a read index, and waits until every write acknowledged before it is applied here.</summary>
     public async ValueTask<Passage> ConfirmAsync(CancellationToken cancellation)
     {
         try

@@ -3,17 +3,18 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Consistency;
 
 /// <summary>
-/// The history that session tokens name. A cluster that begins anew with the same members has the old cluster's id, and
-/// gives out its revisions, fences and lease ids again. So its tokens carry a random mark in place of the epoch 1.
+/// Determines the history that session tokens name, and checks clients' tokens against it. A cluster that is recreated
+/// with the same members has the old cluster's id, and gives out the same revisions, fences and lease ids again. So its
+/// tokens carry a random mark instead of the epoch 1.
 /// </summary>
 /// <param name="cluster">The cluster's id and epoch.</param>
-/// <param name="consensus">Tells the number that the cluster drew.</param>
+/// <param name="consensus">Provides the random number that the cluster drew.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs clients of an earlier cluster.</param>
 internal sealed partial class SessionHistory(
     History cluster, IClusterStatus consensus, TimeProvider time, ILogger logger)
 {
-    /// <summary>What a client of an earlier cluster with the same members is told.</summary>
+    /// <summary>The error for a client of an earlier cluster with the same members.</summary>
     private const string Earlier =
         "is of an earlier cluster with the same members: this one restarted with empty folders";
 
@@ -27,8 +28,10 @@ internal sealed partial class SessionHistory(
     /// <summary>What this node's tokens name.</summary>
     public History Current => HistoryOf(consensus.SessionOrigin ?? 0);
 
-    /// <summary>Judges a client's token.</summary>
-    /// <returns>What is wrong with it, to follow the header's name; null when it may be of this history.</returns>
+    /// <summary>Checks a client's token.</summary>
+    /// <returns>
+    /// The error, as text to follow the header's name; null when the token may belong to this history.
+    /// </returns>
     public string? Check(SessionToken token)
     {
         var origin = consensus.SessionOrigin;
@@ -44,7 +47,7 @@ internal sealed partial class SessionHistory(
             return $"is of {named}, and this is {cluster}: a restored backup and a recovery begin another history";
         }
 
-        // An empty node can't judge, and gives out tokens without a mark that have seen nothing.
+        // A node without data can't decide. It also gives out tokens without a mark at revision 0, which stay valid.
         if (origin is null || (!isMarked && token.Revision == 0))
         {
             return null;

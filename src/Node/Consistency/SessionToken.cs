@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Consistency;
 /// <param name="Revision">The last revision that was seen; 0 for none.</param>
 public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision)
 {
-    /// <summary>The history that is meant.</summary>
+    /// <summary>The history that the token belongs to.</summary>
     public History History => new(ClusterId, Epoch);
 
     private const byte Format = 1;

@@ -2,13 +2,19 @@ using RaftCluster.Node.Logging;
 
 namespace RaftCluster.Node.Diagnosis;
 
-/// <summary>The node's newest log lines, kept in memory for who asks: bounded in number and in length.</summary>
+/// <summary>
+/// Keeps the node's newest log lines in memory, so that they can be read through the API. Their number and length are
+/// bounded.
+/// </summary>
 internal sealed class LogRing(TimeProvider time) : ILoggerProvider
 {
     /// <summary>How many lines are kept.</summary>
     public const int Kept = 2000;
 
-    /// <summary>A line is cut here: a stack trace is worth keeping, a value that crept into one is not.</summary>
+    /// <summary>
+    /// Lines are truncated to this length: enough for a stack trace, but not for a large value that ended up in a
+    /// message.
+    /// </summary>
     private const int Longest = 2000;
 
     private readonly Lock _gate = new();

@@ -3,7 +3,7 @@ using RaftCluster.Node.Metrics;
 
 namespace RaftCluster.Node.Diagnosis;
 
-/// <summary>What a node measures of itself and keeps for who looks for a fault.</summary>
+/// <summary>The measurements and recent log lines that a node collects about itself, for troubleshooting.</summary>
 internal sealed class NodeDiagnosis(TimeProvider time)
 {
     /// <summary>When the node started.</summary>
@@ -12,21 +12,21 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     /// <summary>This machine's wall clock, right or wrong.</summary>
     public DateTimeOffset Now => time.GetUtcNow();
 
-    /// <summary>How long the log's syncs took: what a write waits for on this disk.</summary>
+    /// <summary>The durations of the log's recent syncs, which every write waits for.</summary>
     public LatencyWindow Syncs { get; } = new();
 
-    /// <summary>What it tells a Prometheus server.</summary>
+    /// <summary>The Prometheus metrics.</summary>
     public NodeMetrics Metrics { get; } = new();
 
-    /// <summary>What clients asked of it.</summary>
+    /// <summary>The number and latency of clients' requests.</summary>
     public RequestLoad Load { get; } = new();
 
     /// <summary>Its newest log lines.</summary>
     public LogRing Log { get; } = new(time);
 
-    /// <summary>The log was synced.</summary>
+    /// <summary>Records a sync of the log.</summary>
     /// <param name="took">How long it took.</param>
-    /// <param name="bytes">How many bytes it was.</param>
+    /// <param name="bytes">How many bytes were synced.</param>
     public void Synced(TimeSpan took, long bytes)
     {
         Syncs.Add(took);

@@ -3,23 +3,23 @@ using RaftCluster.Node.Consensus.Telemetry;
 namespace RaftCluster.Node.Diagnosis;
 
 /// <summary>
-/// The requests for rows that clients sent to this node: how many, and how long they lately took. What another node passed on
-/// is counted there, so that the sum over all nodes is what the clients asked.
+/// Counts the requests for rows that clients sent to this node, and measures their recent latency. A forwarded request
+/// is counted only on the node that received it from the client, so that the sum over all nodes is the clients' load.
 /// </summary>
 internal sealed class RequestLoad
 {
     private long _failed;
 
-    /// <summary>Those that only read.</summary>
+    /// <summary>The latencies of reads.</summary>
     public LatencyWindow Reads { get; } = new();
 
-    /// <summary>Those that were to change something.</summary>
+    /// <summary>The latencies of writes.</summary>
     public LatencyWindow Writes { get; } = new();
 
-    /// <summary>How many of them were answered with a status of 500 or more.</summary>
+    /// <summary>How many requests got a status of 500 or more.</summary>
     public long Failed => Interlocked.Read(ref _failed);
 
-    /// <summary>Notes one that was answered.</summary>
+    /// <summary>Records a completed request.</summary>
     public void Add(bool isWrite, TimeSpan took, int status)
     {
         (isWrite ? Writes : Reads).Add(took);

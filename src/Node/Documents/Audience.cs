@@ -7,13 +7,13 @@ internal sealed class Audience(List<Editor> editors, RoomMemory memory)
 {
     public void Send(byte[] message, Editor? but) => Send(message, but, isUpdate: false);
 
-    /// <summary>Passes on the new updates of one transaction.</summary>
+    /// <summary>Broadcasts the new updates of one transaction.</summary>
     /// <param name="news">Each update, with its author if that is an editor of this room.</param>
     public void SendUpdates(List<(DocumentUpdate Update, Editor? Author)> news)
     {
         if (news.Count > 1 && news[0].Author is null)
         {
-            // Only the room's own writes are known to be in the order in which they were made.
+            // Merge them into one message, because only the room's own writes are known to be in their original order.
             var removals = ClockSet.Union(news.Select(static one => one.Update.Outline.Removals));
             var joined = UpdateMerge.Join(news.Select(static one => one.Update.Bytes), new ClockSet([]));
             Send(joined.Build(UpdateBuilder.Encode(removals), Messages.Update), but: null, isUpdate: true);

@@ -5,10 +5,13 @@ namespace RaftCluster.Node.Documents;
 /// <summary>The clocks of one Yjs client from <paramref name="Start"/> to before <paramref name="End"/>.</summary>
 internal readonly record struct ClockRange(long Client, long Start, long End);
 
-/// <summary>Clocks of Yjs clients, as ordered ranges of which no two touch.</summary>
+/// <summary>
+/// A set of Yjs clocks, as ordered ranges of which no two touch. Yjs identifies each inserted element by its client's
+/// id and a counter, the clock.
+/// </summary>
 internal sealed class ClockSet
 {
-    /// <summary>Up to this many ranges are inserted one by one. More are sorted in together.</summary>
+    /// <summary>Up to this many ranges are inserted one by one. More are appended and sorted.</summary>
     private const int Few = 16;
 
     private static readonly Comparer<ClockRange> _order = Comparer<ClockRange>.Create(
@@ -101,7 +104,7 @@ internal sealed class ClockSet
         _ranges.RemoveRange(at + 1, end - at - 1);
     }
 
-    /// <summary>The place of the last range that begins no later than another; -1 for none.</summary>
+    /// <summary>The index of the last range that starts no later than another; -1 for none.</summary>
     private int LastUpTo(ClockRange range)
     {
         var at = _ranges.BinarySearch(range, _order);

@@ -2,16 +2,16 @@ namespace RaftCluster.Node.Documents;
 
 /// <summary>Why an editor's connection ends. y-websocket connects again, unless the code is 4400 to 4499.</summary>
 /// <param name="Code">The WebSocket's close code.</param>
-/// <param name="Reason">The cause, for people.</param>
+/// <param name="Reason">The reason, as text.</param>
 internal sealed record Closing(int Code, string Reason)
 {
-    /// <summary>The editor is to connect again, and send what is missing.</summary>
+    /// <summary>The editor should reconnect, and send what is missing.</summary>
     public const int Restart = 1012;
 
-    /// <summary>Trouble that passes.</summary>
+    /// <summary>A temporary problem.</summary>
     public const int Later = 1013;
 
-    /// <summary>A lasting refusal has this code plus its HTTP status.</summary>
+    /// <summary>A permanent rejection has this code plus its HTTP status.</summary>
     public const int Refused = 4000;
 
     public static Closing Left { get; } = new(1000, "");

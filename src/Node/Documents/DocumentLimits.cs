@@ -15,10 +15,10 @@ internal static class DocumentLimits
     /// <summary>The bytes that precede an update or a state in its message.</summary>
     public const int MessageHeader = 8;
 
-    /// <summary>Beyond these bytes of rows, a document takes only removals and folds.</summary>
+    /// <summary>Beyond these bytes of rows, a document accepts only removals and folds.</summary>
     public const long Rows = 16 << 20;
 
-    /// <summary>Beyond these bytes of rows, it takes only folds.</summary>
+    /// <summary>Beyond these bytes of rows, it accepts only folds.</summary>
     public const long RowsWithRemovals = 2 * Rows;
 
     /// <summary>The ranges of clocks in a document's rows. Each takes two bytes there, and 48 in memory.</summary>
@@ -28,7 +28,7 @@ internal static class DocumentLimits
     public const int Presence = 16 << 10;
 
     /// <summary>
-    /// For how many Yjs clients one editor tells the presence. A browser's tabs speak for each other.
+    /// The number of Yjs clients whose presence one editor may report. A browser's tabs report for each other.
     /// </summary>
     public const int PresentClients = 256;
 
@@ -44,6 +44,6 @@ internal static class DocumentLimits
     /// <summary>The bytes of memory for a row's outline besides its ranges.</summary>
     public const int CostOfRow = 384;
 
-    /// <summary>What a waiting message counts besides its bytes.</summary>
+    /// <summary>The memory that is charged for a waiting message besides its bytes.</summary>
     public const int CostOfMessage = 128;
 }

@@ -2,11 +2,11 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What the rooms of a node count.</summary>
+/// <summary>The counters of a node's document rooms.</summary>
 internal sealed class DocumentMeters
 {
     public Tally Folds { get; } = new();
 
-    /// <summary>Damaged messages, and rows that are no updates.</summary>
+    /// <summary>Damaged messages, and rows that are not valid updates.</summary>
     public Tally BadUpdates { get; } = new();
 }

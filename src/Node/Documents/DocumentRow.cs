@@ -6,7 +6,7 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>A Yjs update that was found to be sound.</summary>
+/// <summary>A validated Yjs update, with its outline.</summary>
 internal sealed record DocumentUpdate(byte[] Bytes, UpdateOutline Outline);
 
 /// <summary>Names a document, whose rows have the keys <c>{name}#{random}</c>.</summary>
@@ -21,13 +21,15 @@ internal sealed record DocumentName(string Table, string Name)
 /// <summary>A document's row as it is stored: <c>{"updates":["base64",…]}</c>.</summary>
 internal static class DocumentRow
 {
-    /// <summary>While an app keeps a row with this id, the document counts as removed, and nobody opens it.</summary>
+    /// <summary>While an app keeps a row with this id, the document counts as removed, and can't be opened.</summary>
     public const string RemovedId = "removed";
 
     /// <summary>While an app keeps a row with this id, no fold drops the content that editors have deleted.</summary>
     public const string KeepVersionsId = "keep-versions";
 
-    /// <summary>The ids of a fold's rows begin with this, so that other sites don't take them for new edits.</summary>
+    /// <summary>
+    /// The prefix of the ids of a fold's rows, so that other sites do not mistake them for new edits.
+    /// </summary>
     public const char FoldMark = '~';
 
     /// <summary>The end of a new key. It is random, so sites never write the same row.</summary>
@@ -49,7 +51,7 @@ internal static class DocumentRow
         json.WriteEndObject();
     });
 
-    /// <returns>Null for a row that somebody wrote by hand, unless it is a list of sound updates.</returns>
+    /// <returns>The row's updates; null if the row, perhaps written by hand, is not a list of valid updates.</returns>
     public static List<DocumentUpdate>? Read(ReadOnlyMemory<byte> value)
     {
         try

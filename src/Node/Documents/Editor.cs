@@ -14,9 +14,13 @@ internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = n
     public long OwnMemory => Shared is null ? Cost : DocumentLimits.CostOfMessage;
 }
 
-/// <summary>One connection to a room. Its properties with setters are the room's, under the room's lock.</summary>
-/// <param name="mayWrite">Whether its updates are taken.</param>
-/// <param name="check">Tells why it would not be let in any more, or null.</param>
+/// <summary>
+/// One WebSocket connection to a document's room, with its queue of outgoing messages. The properties with setters
+/// belong to the room, and are guarded by its lock. Message 102 is a save check: the room echoes it once all that the
+/// editor sent before is stored.
+/// </summary>
+/// <param name="mayWrite">Whether its updates are accepted.</param>
+/// <param name="check">Returns why it is no longer authorized, or null.</param>
 /// <param name="memory">Counts what waits to be sent to it; null for no budget.</param>
 internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reservation? memory = null)
 {
@@ -27,7 +31,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     private readonly Channel<Outgoing> _outbox = Channel.CreateUnbounded<Outgoing>(new() { SingleReader = true });
     private readonly TaskCompletionSource<Closing> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The messages 102 that wait for its first answer, or for its whole state.</summary>
+    /// <summary>The save checks that wait for its first response, or for its complete state.</summary>
     private List<byte[]> _held = [];
     private Outgoing? _sending;
     private long _memory;
@@ -37,17 +41,17 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
 
     public bool MayWrite => mayWrite;
 
-    /// <summary>Whose share of the node's memory it uses.</summary>
+    /// <summary>The owner whose share of the node's memory it uses.</summary>
     public string? Owner => memory?.Owner;
 
     public Task<Closing> Closed => _closed.Task;
 
     public bool IsClosed => _closed.Task.IsCompleted;
 
-    /// <summary>Ends when there is room for its next message.</summary>
+    /// <summary>Completes when few enough of its bytes wait to be stored that its next message may be read.</summary>
     public Task Relieved => Volatile.Read(ref _relieved)?.Task ?? Task.CompletedTask;
 
-    /// <summary>Whether it has answered the room's first question, and so has sent its offline edits.</summary>
+    /// <summary>Whether it has responded to the room's first sync step 1, and so has sent its offline edits.</summary>
     public bool HasAnswered { get; set; }
 
     /// <summary>
@@ -56,23 +60,25 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     /// </summary>
     public bool IsListening { get; set; }
 
-    /// <summary>Why an update of it did not fit; null if all did. Only its whole state is stored until then.</summary>
+    /// <summary>
+    /// Why one of its updates did not fit; null if all did. While this is set, only its complete state is stored.
+    /// </summary>
     public Closing? Overflow { get; set; }
 
-    /// <summary>When it was last asked for its whole state.</summary>
+    /// <summary>When its complete state was last requested.</summary>
     public TimeSpan AskedAt { get; set; }
 
-    /// <summary>How many rows there were when it was asked for its whole state; 0 unless that answer is due.</summary>
+    /// <summary>The number of rows when its complete state was requested; 0 unless that response is pending.</summary>
     public int RowsToFold { get; set; }
 
-    /// <summary>Whether it once answered with much less than the document.</summary>
+    /// <summary>Whether it once responded with much less than the document.</summary>
     public bool IsUnfitToFold { get; set; }
 
     public int PresenceSize { get; set; }
 
     public int PresentClients { get; set; }
 
-    /// <summary>Closes it if its token holds no longer.</summary>
+    /// <summary>Closes it if its token is no longer valid.</summary>
     public void Check()
     {
         if (check?.Invoke() is { } closing)
@@ -109,7 +115,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
         }
     }
 
-    /// <summary>Keeps a message 102 that can't be answered yet.</summary>
+    /// <summary>Defers a save check that can't be confirmed yet.</summary>
     public void Hold(byte[] question)
     {
         if (_held.Sum(static held => held.Length + 16) > DocumentLimits.Unstored)
@@ -127,7 +133,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     /// <summary>Waits until <see cref="TryTake"/> has something, or the editor is closed.</summary>
     public ValueTask<bool> WaitToSendAsync() => _outbox.Reader.WaitToReadAsync();
 
-    /// <summary>Takes the next thing to send, once the last one is sent. A closed editor gets nothing more.</summary>
+    /// <summary>Takes the next item to send, once the last one is sent. A closed editor gets nothing more.</summary>
     public bool TryTake(out Outgoing outgoing)
     {
         lock (_lock)
@@ -145,7 +151,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
         }
     }
 
-    /// <summary>Drops all that waits for a closed editor, and gives its memory back.</summary>
+    /// <summary>Discards all that waits for a closed editor, and releases its memory.</summary>
     public void Release()
     {
         lock (_lock)
@@ -160,7 +166,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
         }
     }
 
-    /// <summary>Counts bytes that wait to be stored, or with a negative number that wait no longer.</summary>
+    /// <summary>Adds to the bytes that wait to be stored; a negative number subtracts.</summary>
     public void CountUnstored(long bytes)
     {
         _unstored += bytes;

@@ -1,13 +1,15 @@
 namespace RaftCluster.Node.Documents;
 
-/// <summary>A message of y-websocket's protocol that an editor sent. It keeps nothing of the bytes that came.</summary>
+/// <summary>
+/// A parsed message of y-websocket's protocol from an editor. It keeps no reference to the received bytes.
+/// </summary>
 internal abstract record EditorMessage
 {
     private EditorMessage()
     {
     }
 
-    /// <summary>Reads a whole message.</summary>
+    /// <summary>Parses a complete message.</summary>
     public static EditorMessage Read(ReadOnlySpan<byte> message)
     {
         var reader = new WireReader(message);
@@ -22,7 +24,7 @@ internal abstract record EditorMessage
         return read is not null && reader.IsWhole ? read : new Refused(Closing.Damaged);
     }
 
-    /// <summary>What a message counts as that is too long to be read.</summary>
+    /// <summary>Classifies a message that is too long to be read, by its first bytes.</summary>
     public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) => beginning switch
     {
         [Messages.Sync, Messages.Step2, ..] => new LongAnswer(),
@@ -74,7 +76,7 @@ internal abstract record EditorMessage
     /// <summary>Sync step 1, with the clocks that the editor has.</summary>
     public sealed record WhatIsNew(ClockSet Known) : EditorMessage;
 
-    /// <summary>An update. As sync step 2 it answers the room's question.</summary>
+    /// <summary>An update. As sync step 2, it is the response to the room's sync step 1.</summary>
     public sealed record Edit(DocumentUpdate Update, bool IsAnswer) : EditorMessage;
 
     /// <summary>A sync step 2 that is too long to be read.</summary>
@@ -83,13 +85,13 @@ internal abstract record EditorMessage
     /// <summary>An update that is too long for a row.</summary>
     public sealed record LongEdit : EditorMessage;
 
-    /// <summary>Awareness.</summary>
+    /// <summary>An awareness (presence) update.</summary>
     public sealed record Present(List<PresenceState> States) : EditorMessage;
 
-    /// <summary>Asks for everybody's presence.</summary>
+    /// <summary>A request for the presence of all editors.</summary>
     public sealed record WhoIsThere : EditorMessage;
 
-    /// <summary>Message 102, whole, as it is sent back.</summary>
+    /// <summary>A save check (message 102), with all its bytes, because it is echoed back.</summary>
     public sealed record IsSaved(byte[] Message) : EditorMessage;
 
     /// <summary>A message that ends the connection.</summary>

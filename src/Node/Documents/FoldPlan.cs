@@ -2,17 +2,19 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>Plans the transactions that replace a document's rows by an editor's whole state.</summary>
+/// <summary>
+/// Plans a fold: the transactions that replace a document's many rows with an editor's complete state.
+/// </summary>
 internal static class FoldPlan
 {
-    /// <summary>The new row and the search for another witness are operations too.</summary>
+    /// <summary>Writing the new row and searching for another witness row are two operations too.</summary>
     private const int MaximumRemoved = Transaction.MaximumOperations - 2;
 
     /// <summary>
-    /// The steps, in order. A row goes only once the parts so far cover it, so a fold may stop after any step. Only
-    /// rows that are there now go: otherwise two sites could each remove the other's parts.
+    /// The steps, in order. A row is removed only once the parts written so far cover it, so a fold may stop after any
+    /// step. Only rows that exist now are removed; otherwise two sites could each remove the other's parts.
     /// </summary>
-    /// <returns>None if the state is of no use, or would take the document beyond its limits.</returns>
+    /// <returns>No steps if the state brings no benefit, or would take the document beyond its limits.</returns>
     public static List<RoomWrite> Of(StoredRows rows, Editor author, DocumentUpdate state)
     {
         var covered = rows.CoveredBy(state.Outline);

@@ -1,24 +1,37 @@
 namespace RaftCluster.Node.Documents;
 
-/// <summary>Decides when a room asks an editor for its whole state, and which editor.</summary>
+/// <summary>
+/// Decides when a room folds its document, and which editor it asks for that. A fold replaces the document's many
+/// update rows with one editor's complete state. It is due after enough updates or bytes, or when rows were lost.
+/// </summary>
 /// <param name="rows">The document's rows.</param>
-/// <param name="early">By how many updates it asks early, from 0 to <see cref="MostEarly"/>.</param>
+/// <param name="early">By how many updates it folds early, from 0 to <see cref="MostEarly"/>.</param>
 internal sealed class Folding(StoredRows rows, int early)
 {
     public const int LeastUpdates = 500;
 
-    /// <summary>Documents that grow in step must not fold together: their removals would hold up all writes.</summary>
+    /// <summary>
+    /// The maximum jitter. Documents that grow in step must not fold together, because their removals would delay all
+    /// writes.
+    /// </summary>
     public const int MostEarly = 200;
 
-    /// <summary>A large fold waits for one update for each 300 of its bytes, which are 400 in a row.</summary>
+    /// <summary>
+    /// The next fold waits for one update per 300 bytes of the last fold, which are 400 bytes in a row.
+    /// </summary>
     private const int RowBytesForUpdate = 400;
 
-    /// <summary>Few long updates would otherwise fill a document that could be folded.</summary>
+    /// <summary>
+    /// A fold is also due after this many bytes. A few long updates would otherwise fill a document that could be
+    /// folded.
+    /// </summary>
     private const long MostBytes = DocumentLimits.Rows / 4;
 
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(30);
 
-    /// <summary>A large document is removed in steps, and must not be brought back between two of them.</summary>
+    /// <summary>
+    /// The delay before a repair. A large document is removed in steps, and must not be restored between two of them.
+    /// </summary>
     private static readonly TimeSpan _beforeRepair = TimeSpan.FromSeconds(5);
 
     private int _updates;
@@ -33,17 +46,19 @@ internal sealed class Folding(StoredRows rows, int early)
 
     public void NoteAdded(StoredRow row) => (_updates, _bytes) = (_updates + row.Updates, _bytes + row.Size);
 
-    /// <summary>Rows are gone, by a fold of this site or of another one.</summary>
+    /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
     public void NoteRemoved() =>
         (_updates, _bytes) = (Math.Min(_updates, rows.Updates), Math.Min(_bytes, rows.Size - rows.Folded));
 
-    /// <summary>Rows are gone whose content no other row has. An editor's state brings that back.</summary>
+    /// <summary>Records that rows were removed whose content no other row has. An editor's state restores it.</summary>
     public void NoteLoss(TimeSpan now) => (_needsRepair, _notBefore) = (true, now + _beforeRepair);
 
-    /// <summary>An editor has answered with all that it could be expected to have.</summary>
+    /// <summary>Resets the counts, after an editor has responded with all that it could be expected to have.</summary>
     public void NoteAnswer() => (_updates, _bytes, _needsRepair) = (0, 0, false);
 
-    /// <summary>An editor has answered with its state.</summary>
+    /// <summary>
+    /// Records an editor's complete state, and marks the editor as unfit if the state covers too few rows.
+    /// </summary>
     public void NoteState(Editor editor, UpdateOutline state)
     {
         // Another site may have folded meanwhile.
@@ -56,10 +71,10 @@ internal sealed class Folding(StoredRows rows, int early)
         }
     }
 
-    /// <summary>The answer's rows are removed, so the next fold need not wait.</summary>
+    /// <summary>Records that the fold is stored, so the next one need not wait.</summary>
     public void NoteStored() => _notBefore = _needsRepair ? _notBefore : default;
 
-    /// <summary>Asks the next editor that can answer, if a fold is due.</summary>
+    /// <summary>Requests the state of the next suitable editor, if a fold is due.</summary>
     public void Ask(List<Editor> editors, TimeSpan now)
     {
         if (!IsDue || now < _notBefore)
@@ -78,7 +93,7 @@ internal sealed class Folding(StoredRows rows, int early)
         }
     }
 
-    /// <summary>Asks one editor now, unless its answer is due already.</summary>
+    /// <summary>Requests one editor's state now, unless a request is already pending.</summary>
     public void Ask(Editor editor, TimeSpan now)
     {
         if (editor.RowsToFold == 0)
@@ -90,7 +105,7 @@ internal sealed class Folding(StoredRows rows, int early)
         }
     }
 
-    /// <summary>Nobody waits for the answer of an editor that has left.</summary>
+    /// <summary>Stops waiting for the state of an editor that has left.</summary>
     public void NoteLeft(Editor editor)
     {
         if (editor.RowsToFold > 0)

@@ -2,7 +2,9 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What open rooms need of their node, besides its changes.</summary>
+/// <summary>
+/// What open rooms need from their node besides the change feed: checks, writes, and failure handling.
+/// </summary>
 internal interface IRoomHost
 {
     /// <summary>Why a document can't stay open here; null when it can.</summary>

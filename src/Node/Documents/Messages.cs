@@ -13,10 +13,10 @@ internal static class Messages
     public const byte Step2 = 1;
     public const byte Update = 2;
 
-    /// <summary>Nobody's presence. y-websocket gives a connection up that is silent for 30 seconds.</summary>
+    /// <summary>An empty presence message. y-websocket closes a connection that is silent for 30 seconds.</summary>
     public static byte[] Heartbeat { get; } = OfPresence([]);
 
-    /// <summary>Sync step 1 with an empty vector, which asks for the editor's whole state.</summary>
+    /// <summary>Sync step 1 with an empty vector, which requests the editor's complete state.</summary>
     public static byte[] AskForAll { get; } = AskForNews(new ClockSet([]));
 
     public static byte[] PermissionDenied { get; } =

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Documents;
 
 /// <summary>
-/// Runs a <see cref="Room"/> on the leader: it follows the document's changes, proposes its writes, and tells it the
-/// time. It ends with its last editor, or with the node's term.
+/// Runs a <see cref="Room"/> on the leader: it feeds the room the document's committed changes and the time, and
+/// proposes the room's writes. It ends with its last editor, or with the node's term.
 /// </summary>
 internal sealed class OpenRoom
 {
@@ -19,7 +19,7 @@ internal sealed class OpenRoom
     private readonly RoomMemory _memory;
     private readonly long _term;
 
-    /// <summary>Editors that wait until the room has all that was committed before they came.</summary>
+    /// <summary>Editors that wait until the room has read all that was committed before they connected.</summary>
     private readonly List<(Editor Editor, long Revision, TaskCompletionSource Done)> _joining = [];
 
     private ChangeCursor? _cursor;
@@ -39,8 +39,8 @@ internal sealed class OpenRoom
 
     private ChangeHub Hub => _rooms.Hub;
 
-    /// <summary>Lets an editor in. The task ends when it has joined, or is closed.</summary>
-    /// <returns>Null when this room has ended, or is of another term.</returns>
+    /// <summary>Admits an editor. The task completes when it has joined, or is closed.</summary>
+    /// <returns>Null when this room has ended, or belongs to another term.</returns>
     public Task? TryJoin(Editor editor, long term)
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -57,7 +57,7 @@ internal sealed class OpenRoom
         return done.Task;
     }
 
-    /// <summary>Has the room look at who has come or gone.</summary>
+    /// <summary>Wakes the room, so that it checks for editors that have joined or left.</summary>
     public void Wake() => Volatile.Read(ref _cursor)?.Wake();
 
     public void Leave(Editor editor)
@@ -102,7 +102,7 @@ internal sealed class OpenRoom
             : null;
     }
 
-    /// <summary>Closes all editors, and takes no new ones.</summary>
+    /// <summary>Closes all editors, and accepts no new ones.</summary>
     public void End(Closing closing)
     {
         lock (_lock)
@@ -125,7 +125,7 @@ internal sealed class OpenRoom
     public async Task RunAsync()
     {
         await BackgroundTasks.RunAsync("document room", OnFailure.Log, _ => ServeAsync(), CancellationToken.None);
-        // Only a room that has failed has not ended yet.
+        // This has an effect only if the room failed; otherwise it has already ended.
         End(Closing.Failed);
         await _writing;
         lock (_lock)
@@ -179,7 +179,8 @@ internal sealed class OpenRoom
 
             if (step == FeedStep.AtEnd && isAwaited)
             {
-                // The hub is a moment behind the store, and may have no cause to wake this room.
+                // The hub is slightly behind the store, and may have no reason to wake this room, so read from the
+                // store.
                 cursor.MoveTo(cursor.Next);
             }
             else if (step == FeedStep.AtEnd)
@@ -209,8 +210,8 @@ internal sealed class OpenRoom
         return _rooms.Host.Check(Name, _term);
     }
 
-    /// <summary>Lets those join for whom the room has read enough.</summary>
-    /// <returns>Why the room ends; null when it goes on.</returns>
+    /// <summary>Admits the waiting editors whose revision the room has reached.</summary>
+    /// <returns>Why the room ends; null when it continues.</returns>
     private Closing? Admit(long reached, out bool isAwaited)
     {
         lock (_lock)

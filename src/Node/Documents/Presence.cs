@@ -1,18 +1,22 @@
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What a Yjs client shows of itself, such as its cursor.</summary>
+/// <summary>What a Yjs client shares about itself, such as its cursor.</summary>
 /// <param name="Client">The client.</param>
 /// <param name="Clock">Rises with each change.</param>
 /// <param name="Json">The state; null when the client has left.</param>
 internal readonly record struct PresenceState(long Client, long Clock, byte[]? Json);
 
-/// <summary>Who is in a room (Yjs calls it awareness). It is never stored.</summary>
+/// <summary>The presence of the clients in a room (Yjs calls it awareness). It is never stored.</summary>
 internal sealed class Presence
 {
-    /// <summary>A client counts its changes one by one. A higher clock only leaves it no way to go on.</summary>
+    /// <summary>
+    /// A client counts its changes one by one. A higher clock would only leave it no way to continue.
+    /// </summary>
     private const long MaximumClock = uint.MaxValue;
 
-    /// <summary>Editors send back what they receive, so a client that left is remembered until those are in.</summary>
+    /// <summary>
+    /// Editors echo what they receive, so a client that left is remembered until those echoes have arrived.
+    /// </summary>
     private static readonly TimeSpan _remembered = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<long, Entry> _clients = [];
@@ -23,13 +27,13 @@ internal sealed class Presence
     public List<PresenceState> States =>
         [.. _clients.Values.Select(static entry => entry.State).Where(static state => state.Json is not null)];
 
-    /// <summary>The most memory that an editor's message can add.</summary>
+    /// <summary>The maximum memory that an editor's message can add.</summary>
     public static long CostOf(List<PresenceState> states) => Math.Min(
         states.Sum(static state => CostOf(state)),
         DocumentLimits.Presence + (DocumentLimits.PresentClients * DocumentLimits.CostOfMessage));
 
-    /// <summary>Takes what an editor tells. States beyond its limits are dropped: a cursor is not worth more.</summary>
-    /// <returns>What is new to the others.</returns>
+    /// <summary>Applies an editor's presence states. States beyond its limits are silently dropped.</summary>
+    /// <returns>The changes to broadcast.</returns>
     public List<PresenceState> Take(Editor editor, List<PresenceState> states, TimeSpan now)
     {
         var news = new List<PresenceState>();
@@ -43,7 +47,7 @@ internal sealed class Presence
 
             if (MayBeIgnored(known, state))
             {
-                // A client that hears of its own leaving tells its state again, with a higher clock.
+                // A client that is told of its own leaving sends its state again, with a higher clock.
                 editor.Send(Messages.OfPresence([state with { Json = null }]));
             }
 
@@ -59,8 +63,8 @@ internal sealed class Presence
         return news;
     }
 
-    /// <summary>Removes the clients of an editor. Their clocks stay, so that their next state counts.</summary>
-    /// <returns>What is new to the others.</returns>
+    /// <summary>Removes the clients of an editor. Their clocks stay, so that their next state is accepted.</summary>
+    /// <returns>The changes to broadcast.</returns>
     public List<PresenceState> Leave(Editor editor, TimeSpan now)
     {
         var news = new List<PresenceState>();
@@ -73,7 +77,7 @@ internal sealed class Presence
         return news;
     }
 
-    /// <summary>Whether all of some clocks are of clients whose presence an editor tells.</summary>
+    /// <summary>Whether all these clocks belong to clients whose presence this editor reports.</summary>
     public bool AreOf(Editor editor, ClockSet clocks) =>
         Array.TrueForAll(clocks.Ranges.ToArray(), range => _clients.GetValueOrDefault(range.Client)?.Owner == editor);
 
@@ -91,7 +95,8 @@ internal sealed class Presence
     }
 
     /// <summary>
-    /// After a reconnect a client repeats its clock, which the others ignore since they saw it leave.
+    /// Whether the other editors may ignore this state. After a reconnect a client repeats its clock, with which they
+    /// saw it leave.
     /// </summary>
     private static bool MayBeIgnored(Entry? known, PresenceState state) =>
         state is { Json: not null, Clock: > 0 }
@@ -110,7 +115,10 @@ internal sealed class Presence
 
     private static long CostOf(PresenceState state) => DocumentLimits.CostOfMessage + (state.Json?.Length ?? 0);
 
-    /// <summary>A writer's Yjs takes a state under its id for its own, so a reader may not send one.</summary>
+    /// <summary>
+    /// Checks the limits. A read-only editor may not send a state under a writer's client id, because the writer's Yjs
+    /// would adopt it as its own.
+    /// </summary>
     private static bool IsAllowed(Entry? known, PresenceState state, Editor editor)
     {
         if (state.Clock > MaximumClock || (known?.Owner?.MayWrite == true && !editor.MayWrite))

@@ -3,8 +3,9 @@ using RaftCluster.Node.Budgets;
 namespace RaftCluster.Node.Documents;
 
 /// <summary>
-/// The rules of one open document, without tasks, sockets or a store. It passes an update on only when it is told of
-/// the committed row. For one thread at a time.
+/// The logic of one open Yjs document: it handles its editors' messages, queues their updates as rows, and decides on
+/// folds. It broadcasts an update only after its row is committed. It has no tasks, sockets or store;
+/// <see cref="OpenRoom"/> supplies those. Not thread-safe.
 /// </summary>
 internal sealed class Room
 {
@@ -22,7 +23,7 @@ internal sealed class Room
     private readonly WriteQueue _queue;
     private readonly Folding _folding;
 
-    /// <summary>This room's rows that it has not been told of yet.</summary>
+    /// <summary>This room's writes whose committed rows it has not received yet.</summary>
     private readonly Dictionary<string, RoomWrite> _written = new(StringComparer.Ordinal);
 
     /// <summary>What the rows held before the first removal since the last tick; null without one.</summary>
@@ -31,7 +32,7 @@ internal sealed class Room
     private TimeSpan _now;
     private TimeSpan _lastHeartbeat;
 
-    /// <param name="meters">What it counts.</param>
+    /// <param name="meters">The counters.</param>
     /// <param name="foldsEarly">By how many updates it folds early.</param>
     /// <param name="memory">Its budget; null for none.</param>
     public Room(DocumentMeters meters, int foldsEarly = 0, RoomMemory? memory = null)
@@ -43,7 +44,7 @@ internal sealed class Room
         _queue = new WriteQueue(_rows, editor => _folding.Ask(editor, _now));
     }
 
-    /// <summary>Why the room can't go on; null while it can.</summary>
+    /// <summary>Why the room can't continue; null while it can.</summary>
     public Closing? End { get; private set; }
 
     public IReadOnlyList<Editor> Editors => _editors;
@@ -64,7 +65,7 @@ internal sealed class Room
         }
     }
 
-    /// <summary>Lets an editor go. What it has sent is still stored.</summary>
+    /// <summary>Removes an editor. What it has sent is still stored.</summary>
     public void Leave(Editor editor)
     {
         _ = _editors.Remove(editor);
@@ -120,7 +121,7 @@ internal sealed class Room
     }
 
     /// <summary>
-    /// Takes a committed transaction, whole. The rows that were there at the start come this way too.
+    /// Applies a complete committed transaction. The rows that exist when the room opens arrive here too.
     /// </summary>
     public void Apply(long revision, IReadOnlyList<RowChange> changes)
     {
@@ -164,13 +165,15 @@ internal sealed class Room
         _folding.Ask(_editors, _now);
     }
 
-    /// <summary>The next write; null when nothing waits. Its <see cref="Finish"/> comes before the one after.</summary>
+    /// <summary>
+    /// The next write; null when nothing waits. The caller must <see cref="Finish"/> it before it takes another.
+    /// </summary>
     public RoomWrite? NextWrite()
     {
         var write = _queue.Next();
         if (write is { Updates.Count: > 0 })
         {
-            // The room's last rows are the likeliest to be there still.
+            // Prefer one of the room's latest rows as the witness, because it most likely still exists.
             write.Witness = _written.Keys.FirstOrDefault() ?? _rows.AnyId;
             _written.Add(write.Id, write);
         }
@@ -200,7 +203,7 @@ internal sealed class Room
         _queue.Finish(write, refusal);
     }
 
-    /// <summary>Lets time pass.</summary>
+    /// <summary>Does the periodic work: repairs, timeouts and heartbeats.</summary>
     /// <param name="now">The time since the room was opened.</param>
     public void Tick(TimeSpan now)
     {
@@ -220,7 +223,7 @@ internal sealed class Room
             }
         }
 
-        // What was stored, or has left, takes no memory any more.
+        // Release the memory of what was stored, and of editors that have left.
         _ = TryReserve(0, Admission.OrAlone);
         if (now - _lastHeartbeat >= _heartbeat)
         {
@@ -270,7 +273,7 @@ internal sealed class Room
             return;
         }
 
-        // A document may be as large as it was stored, but grows by long updates only within its owner's share.
+        // A stored document may have any size, but long updates must fit into its owner's share.
         if (!TryReserve(waiting.Memory, waiting.Memory > MemoryBudget.Small ? Admission.Strict : Admission.OrAlone))
         {
             editor.Close(Closing.Busy);

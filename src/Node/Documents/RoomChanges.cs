@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Documents;
 /// <param name="Value">Its new value; null when it was removed.</param>
 internal readonly record struct RowChange(string Id, ReadOnlyMemory<byte>? Value);
 
-/// <summary>Reads a document's rows as they are, and then each transaction that changes them.</summary>
+/// <summary>Reads a document's current rows, and then each transaction that changes them.</summary>
 /// <param name="hub">The node's changes.</param>
 /// <param name="name">The document.</param>
-/// <param name="apply">Takes a whole transaction with its revision.</param>
+/// <param name="apply">Receives each complete transaction with its revision.</param>
 internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long, IReadOnlyList<RowChange>> apply)
     : IChangeReceiver
 {
@@ -35,7 +35,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
         return this;
     }
 
-    /// <summary>Reads the rows as of a revision, a slice in each turn.</summary>
+    /// <summary>Reads the rows as of a revision, one slice for each permit from the hub.</summary>
     /// <returns>False when that revision was compacted meanwhile.</returns>
     public async Task<bool> LoadAsync(long revision, CancellationToken cancellation)
     {

@@ -2,7 +2,10 @@ using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>A long message for several editors, which counts once until the last of them has it.</summary>
+/// <summary>
+/// The memory of a long message for several editors. It is charged once, until the last of them has been sent the
+/// message.
+/// </summary>
 internal sealed class SharedMessage(Reservation reservation)
 {
     private int _users = 1;
@@ -18,12 +21,14 @@ internal sealed class SharedMessage(Reservation reservation)
     }
 }
 
-/// <summary>A room's share of the node's memory. It counts against whoever opened the room, or else a writer.</summary>
+/// <summary>
+/// A room's share of the node's memory. It is charged to the token that opened the room, or else to a writer's.
+/// </summary>
 /// <param name="state">For the outlines of its rows, its presence, and the updates that wait to be stored.</param>
 /// <param name="messages">The pool for what waits to be sent.</param>
 internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
 {
-    /// <summary>Reservations grow in steps, because each change takes a lock of the whole node.</summary>
+    /// <summary>Reservations grow in steps, because each change takes a node-wide lock.</summary>
     private const int Step = 4 << 10;
 
     private Reservation _state = state;
@@ -34,7 +39,7 @@ internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
         return new RoomMemory(all.Open(), all);
     }
 
-    /// <summary>Reserves bytes. A writer takes the room over from a token that has used up its share.</summary>
+    /// <summary>Resizes the reservation. If its owner's share is used up, the charge moves to a writer's.</summary>
     public bool TryResize(long bytes, Admission admission, List<Editor> editors)
     {
         var amount = (bytes + Step - 1) / Step * Step;
@@ -58,7 +63,7 @@ internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
         return false;
     }
 
-    /// <summary>Gives all back.</summary>
+    /// <summary>Releases the reservation.</summary>
     public void Release() => _state.Dispose();
 
     /// <returns>Null when there is no memory for the message.</returns>

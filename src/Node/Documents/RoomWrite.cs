@@ -1,16 +1,16 @@
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What an editor sent that waits for a write: an update, a fold, or a message 102.</summary>
+/// <summary>An editor's message that waits for a write: an update, a fold, or a save check (message 102).</summary>
 /// <param name="From">The editor.</param>
-/// <param name="Update">The update or the fold; null for a message 102, and for an update that was too long.</param>
-/// <param name="Question">The message 102.</param>
+/// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>
+/// <param name="Question">The save check.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
 internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? Question = null, bool IsFold = false)
 {
     /// <summary>Whether the editor made the update before it connected, or has it from elsewhere.</summary>
     public bool IsCopy { get; init; }
 
-    /// <summary>Whether it stands for an update that is too long for a row, and was not kept.</summary>
+    /// <summary>Whether it represents an update that is too long for a row, and was discarded.</summary>
     public bool IsTooLong => Update is null && Question is null;
 
     public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? Question ?? []).Length;
@@ -30,16 +30,18 @@ internal sealed class RoomWrite(bool isFold = false)
 
     public List<string> Removed { get; } = [];
 
-    /// <summary>A row by which to tell that the document was not removed meanwhile; null if it has no rows.</summary>
+    /// <summary>
+    /// The id of an existing row, which proves that the document was not removed meanwhile; null if it has no rows.
+    /// </summary>
     public string? Witness { get; set; }
 
     /// <summary>Who sent each of the updates.</summary>
     public List<Editor> Authors { get; } = [];
 
-    /// <summary>All that is settled with this write, in the order in which it came.</summary>
+    /// <summary>The messages that this write resolves, in the order of their arrival.</summary>
     public List<Waiting> Settled { get; } = [];
 
-    /// <summary>Whether it is a step of a fold that holds nothing new, so that nobody misses it.</summary>
+    /// <summary>Whether it is a step of a fold that has nothing new, so that its failure loses nothing.</summary>
     public bool IsOptional { get; set; }
 
     /// <summary>Whether it is the step of a fold after which the rows have all of the editor's state.</summary>
@@ -48,7 +50,9 @@ internal sealed class RoomWrite(bool isFold = false)
     /// <summary>Whether it is a step of a fold that drops deleted content, and with it old versions.</summary>
     public bool DropsContent { get; init; }
 
-    /// <summary>Whether it gives a document without rows an editor's copy, which may be of a deleted one.</summary>
+    /// <summary>
+    /// Whether it fills a document without rows from an editor's copy, which may be that of a deleted document.
+    /// </summary>
     public bool BeginsFromCopy =>
         Witness is null && Updates.Count > 0 && Settled.Exists(static one => one.IsFold || one.IsCopy);
 

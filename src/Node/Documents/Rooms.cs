@@ -3,7 +3,9 @@ using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>The documents that are open on this node, which leads.</summary>
+/// <summary>
+/// The documents that are open on this node, which is the leader. Each has one room, which all its editors share.
+/// </summary>
 /// <param name="hub">The node's changes.</param>
 /// <param name="host">What rooms need of the node.</param>
 /// <param name="budgets">The node's memory.</param>
@@ -24,14 +26,16 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
     public NodeBudgets Budgets => budgets;
 
     /// <summary>
-    /// The turn to parse or build a long message, which takes several times its length in memory. Nobody holds it while
-    /// waiting for a socket.
+    /// The permit to parse or build a long message, which takes several times its length in memory. It is never held
+    /// while waiting for a socket.
     /// </summary>
     public SemaphoreSlim LongMessages { get; } = new(1);
 
     public int Editors => Volatile.Read(ref _editors);
 
-    /// <summary>Lets an editor into a document's room, until <see cref="Leave"/>. It may be closed already.</summary>
+    /// <summary>
+    /// Admits an editor to a document's room, until <see cref="Leave"/>. The editor may be closed when this returns.
+    /// </summary>
     /// <param name="name">The document.</param>
     /// <param name="editor">The editor.</param>
     /// <param name="term">The term in which this node leads.</param>
@@ -63,8 +67,8 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         _ = Interlocked.Decrement(ref _editors);
     }
 
-    /// <summary>Closes all editors, who go on at another node.</summary>
-    /// <returns>Ends when no room runs any more.</returns>
+    /// <summary>Closes all editors, which then reconnect to another node.</summary>
+    /// <returns>Completes when no room runs any more.</returns>
     public Task StopAsync()
     {
         KeyValuePair<OpenRoom, Task>[] running;

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Documents;
 /// <param name="Revision">The revision that wrote it.</param>
 /// <param name="Size">About how many bytes it has.</param>
 /// <param name="Updates">How many updates it has.</param>
-/// <param name="Outline">What they hold together.</param>
+/// <param name="Outline">The combined outline of its updates.</param>
 internal sealed record StoredRow(string Id, long Revision, int Size, int Updates, UpdateOutline Outline)
 {
     public static StoredRow Of(string id, long revision, List<DocumentUpdate> updates) => new(
@@ -53,7 +53,7 @@ internal sealed class StoredRows
     /// <summary>Whether the document has a row <see cref="DocumentRow.KeepVersionsId"/>.</summary>
     public bool KeepsVersions { get; set; }
 
-    /// <summary>The size of the last fold. One of release 0.3.0 has no mark, and is the largest row.</summary>
+    /// <summary>The size of the last fold. A fold by release 0.3.0 has no mark, and is the largest row.</summary>
     public long Folded =>
         Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
 
@@ -71,7 +71,7 @@ internal sealed class StoredRows
 
     public bool Has(string id) => _rows.ContainsKey(id);
 
-    /// <summary>Removes a row. The union that was given out until now stays as it is.</summary>
+    /// <summary>Removes a row. A union that was returned earlier does not change.</summary>
     public void Remove(string id)
     {
         var row = _rows[id];
@@ -85,7 +85,7 @@ internal sealed class StoredRows
     public List<StoredRow> LackedBy(ClockSet known) =>
         [.. _rows.Values.Where(row => !known.Covers(row.Outline.Items)).OrderBy(static row => row.Revision)];
 
-    /// <summary>The rows that a state makes needless, the largest first.</summary>
+    /// <summary>The rows that a state makes redundant, the largest first.</summary>
     public List<StoredRow> CoveredBy(UpdateOutline state)
     {
 #if CHAOS

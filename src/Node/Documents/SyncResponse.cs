@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Documents;
 /// All that an editor lacks, which it must get as one update. Otherwise it would show states that never existed, and
 /// y-prosemirror deletes every node that breaks the schema in such a state.
 /// </summary>
-/// <param name="Rows">The rows with items that it lacks. They are read when their turn comes.</param>
+/// <param name="Rows">The rows with items that it lacks. They are read only when the response is sent.</param>
 /// <param name="Revision">A revision at which the rows were there.</param>
 /// <param name="Known">The clocks that it has.</param>
 /// <param name="Removals">All removals, encoded: a state vector says nothing of them.</param>
@@ -17,7 +17,7 @@ internal sealed record SyncResponse(List<StoredRow> Rows, long Revision, ClockSe
     /// <summary>The bytes of its rows, which are more than those of their items.</summary>
     public long RowBytes => Rows.Sum(static row => (long)row.Size);
 
-    /// <summary>Makes sync step 2.</summary>
+    /// <summary>Builds sync step 2.</summary>
     /// <param name="read">Reads a row's updates; null when history has dropped the row.</param>
     /// <returns>Null when a row is gone.</returns>
     public byte[]? ToMessage(Func<StoredRow, List<DocumentUpdate>?> read)

@@ -7,13 +7,13 @@ internal readonly record struct EncodedItem(ClockRange Clocks, ArraySegment<byte
         part == Clocks ? this : new(part, UpdateItem.Slice(Bytes, Clocks.Start, part));
 }
 
-/// <summary>Puts an update together from items of others. It copies their bytes only once, at the end.</summary>
+/// <summary>Builds a Yjs update from items of other updates. It copies their bytes only once, at the end.</summary>
 internal sealed class UpdateBuilder
 {
     private readonly List<ArraySegment<byte>> _parts = [];
     private int _clients;
 
-    // The client whose items are being added: its clocks so far, how many items it has, and its header's place.
+    // The client whose items are being added: its clocks so far, its number of items, and the index of its header.
     private ClockRange _clocks;
     private int _items;
     private int _header;

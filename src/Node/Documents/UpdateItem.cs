@@ -2,10 +2,13 @@ using System.Text;
 
 namespace RaftCluster.Node.Documents;
 
-/// <summary>One item of a Yjs update (encoding 1), which Yjs calls a struct. It takes one clock or several.</summary>
+/// <summary>
+/// Reads and slices one item of a Yjs update (encoding 1), which Yjs calls a struct. An item covers one clock or
+/// several.
+/// </summary>
 internal static class UpdateItem
 {
-    /// <summary>The first byte of an item that stands for clocks which the update does not hold.</summary>
+    /// <summary>The first byte of an item that represents clocks which the update does not contain.</summary>
     public const byte Gap = (byte)Content.Gap;
 
     private const int HasOrigin = 0x80;
@@ -51,7 +54,7 @@ internal static class UpdateItem
         return ReadContent(ref reader, ContentOf(info));
     }
 
-    /// <summary>Cuts some clocks out of a sound item, as Yjs splits one.</summary>
+    /// <summary>Cuts some clocks out of a valid item, as Yjs splits one.</summary>
     /// <param name="item">The item.</param>
     /// <param name="clock">Its first clock.</param>
     /// <param name="part">The clocks to keep, which are not all.</param>
@@ -72,7 +75,7 @@ internal static class UpdateItem
         }
         else
         {
-            // A later part follows the clock before it, and has its parent from there.
+            // A later part has the preceding clock as its origin, and inherits its parent from there.
             _ = slice.Byte((byte)(info | HasOrigin)).Number(part.Client).Number(part.Start - 1).Raw(rightOrigin);
         }
 

@@ -1,7 +1,7 @@
 namespace RaftCluster.Node.Documents;
 
 /// <summary>
-/// Joins and splits sound updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. It goes by clocks alone, so it
+/// Joins and splits valid updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. It uses clocks alone, so it
 /// collects no garbage: only an editor's Yjs does that.
 /// </summary>
 internal static class UpdateMerge
@@ -28,7 +28,7 @@ internal static class UpdateMerge
     /// Splits a state into updates that fit into rows. The first ones have all removals and all items that are not
     /// stored yet, so that editors get those at once.
     /// </summary>
-    /// <returns>Null if a part is too long all the same.</returns>
+    /// <returns>Null if a part is still too long.</returns>
     public static List<DocumentUpdate>? Split(DocumentUpdate state, ClockSet stored)
     {
         if (state.Bytes.Length <= DocumentLimits.Update)
@@ -106,7 +106,9 @@ internal static class UpdateMerge
     private static DocumentUpdate Outlined(byte[] update) =>
         new(update, UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of a state is damaged"));
 
-    /// <summary>Halves an item until its parts are short. Yjs joins all that was typed in a row into one.</summary>
+    /// <summary>
+    /// Halves an item until its parts are short. Yjs joins all consecutively typed text into one item.
+    /// </summary>
     private static IEnumerable<EncodedItem> Shortened(EncodedItem item)
     {
         if (item.Bytes.Count <= PartBytes)

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Documents;
 
-/// <summary>What a Yjs update (encoding 1) holds, without its content.</summary>
+/// <summary>
+/// The ranges of clocks that a Yjs update (encoding 1) inserts and removes, without its content. Outlines let a room
+/// tell whether an update is new, without running Yjs.
+/// </summary>
 /// <param name="Items">The clocks of what it inserts.</param>
 /// <param name="Removals">The clocks of what it removes.</param>
 internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)

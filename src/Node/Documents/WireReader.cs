@@ -4,8 +4,8 @@ using System.Text.Unicode;
 namespace RaftCluster.Node.Documents;
 
 /// <summary>
-/// Reads lib0's encoding, which Yjs uses. After the first damage every read gives nothing, so a caller checks
-/// <see cref="IsDamaged"/> in its loops and at its end.
+/// Reads lib0's encoding, which Yjs uses. After the first invalid data, every read returns zero or nothing, so a caller
+/// checks <see cref="IsDamaged"/> in its loops and at its end.
 /// </summary>
 internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 {
@@ -18,13 +18,13 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     public bool IsDamaged { get; private set; }
 
-    /// <summary>Whether all bytes were read, and were sound.</summary>
+    /// <summary>Whether all bytes were read, and were valid.</summary>
     public readonly bool IsWhole => !IsDamaged && _rest.IsEmpty;
 
     /// <summary>The bytes that were not read yet.</summary>
     public readonly ReadOnlySpan<byte> Rest => _rest;
 
-    /// <summary>Notes damage unless something holds.</summary>
+    /// <summary>Marks the input as damaged unless a condition holds.</summary>
     public void Require(bool holds)
     {
         if (!holds)
@@ -56,10 +56,10 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
         return 0;
     }
 
-    /// <summary>Reads bytes behind their length.</summary>
+    /// <summary>Reads length-prefixed bytes.</summary>
     public ReadOnlySpan<byte> Bytes() => Take(Number());
 
-    /// <summary>Reads UTF-8 behind its length.</summary>
+    /// <summary>Reads length-prefixed UTF-8.</summary>
     public ReadOnlySpan<byte> Text()
     {
         var text = Bytes();
@@ -68,7 +68,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     }
 
     /// <summary>Reads a text that must be JSON.</summary>
-    /// <param name="orUndefined">Whether the word <c>undefined</c> is sound too.</param>
+    /// <param name="orUndefined">Whether the word <c>undefined</c> is valid too.</param>
     public ReadOnlySpan<byte> Json(bool orUndefined = false)
     {
         var text = Text();
@@ -76,7 +76,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
         return text;
     }
 
-    /// <summary>Passes over a value of any type.</summary>
+    /// <summary>Skips a value of any type.</summary>
     /// <returns>Whether it is an object.</returns>
     public bool SkipValue(int depth = 0)
     {

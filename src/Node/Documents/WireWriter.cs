@@ -32,9 +32,9 @@ internal sealed class WireWriter
         return this;
     }
 
-    /// <summary>Writes bytes behind their length.</summary>
+    /// <summary>Writes length-prefixed bytes.</summary>
     public WireWriter Bytes(ReadOnlySpan<byte> bytes) => Number(bytes.Length).Raw(bytes);
 
-    /// <summary>What was written, and then bytes behind their length.</summary>
+    /// <summary>Returns what was written, followed by length-prefixed bytes.</summary>
     public byte[] EndWith(ReadOnlySpan<byte> bytes) => [.. Number(bytes.Length).Written, .. bytes];
 }

@@ -1,18 +1,21 @@
 namespace RaftCluster.Node.Documents;
 
-/// <summary>Makes a room's writes, one after the other. What comes during one write shares the next row.</summary>
+/// <summary>
+/// Turns the editors' pending messages into a room's writes, one at a time. Updates that arrive during one write share
+/// the next row.
+/// </summary>
 /// <param name="rows">The document's rows.</param>
-/// <param name="askForState">Asks an editor for its whole state.</param>
+/// <param name="askForState">Requests an editor's complete state.</param>
 internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
 {
     private const int SharedRowBytes = 256 << 10;
 
     private readonly Queue<Waiting> _waiting = new();
 
-    /// <summary>The remaining steps of the fold that is under way.</summary>
+    /// <summary>The remaining steps of the running fold.</summary>
     private readonly Queue<RoomWrite> _steps = new();
 
-    /// <summary>The editors that lost an update. What they sent after it would leave a gap.</summary>
+    /// <summary>The editors of which an update was rejected. Their later updates would leave a gap.</summary>
     private readonly HashSet<Editor> _refused = [];
 
     private long _waitingMemory;
@@ -73,7 +76,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         return write;
     }
 
-    /// <summary>Ends a write, and answers the messages 102 that waited for it.</summary>
+    /// <summary>Ends a write, and confirms the save checks that waited for it.</summary>
     /// <param name="write">The write.</param>
     /// <param name="refusal">Why it was not committed; null when it was.</param>
     public void Finish(RoomWrite write, Closing? refusal)
@@ -107,7 +110,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         }
     }
 
-    /// <summary>Drops all that waits. Its editors are closed, and send it again.</summary>
+    /// <summary>Discards all pending messages. Their editors are closed, and send them again.</summary>
     public void Clear()
     {
         _steps.Clear();
@@ -184,7 +187,10 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
         }
     }
 
-    /// <summary>An update did not fit. Its editor's whole state has it too, is split, and may take less room.</summary>
+    /// <summary>
+    /// Handles an update that did not fit, by requesting its editor's complete state. That includes the update, can be
+    /// split, and may be smaller.
+    /// </summary>
     private void Overflow(Editor editor, Closing cause)
     {
         editor.Overflow ??= cause;

@@ -8,8 +8,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>One request of an etcd client, whatever it came by.</summary>
-/// <param name="http">The request as the server has it.</param>
+/// <summary>
+/// One request of an etcd client, whether it came by gRPC or by the JSON gateway. It adapts the request to the
+/// protocol-neutral <c>Api</c> layer, which reports its result here and may forward the request to the leader.
+/// </summary>
+/// <param name="http">The underlying HTTP request.</param>
 /// <param name="deadline">How long it may take.</param>
 /// <param name="aborted">Cancelled when the client is gone.</param>
 internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationToken aborted) : RequestContext
@@ -19,7 +22,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
 
     private ResponseMeter? _budget;
 
-    /// <summary>The request as the server has it.</summary>
+    /// <summary>The underlying HTTP request.</summary>
     public Http.Call Http => http;
 
     /// <inheritdoc/>
@@ -37,49 +40,54 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>How long it may take.</summary>
     public Deadline Deadline => deadline;
 
-    /// <summary>By what the client says who it is, for a leader that is asked, and for later.</summary>
+    /// <summary>
+    /// The client's credentials, kept for forwarding to the leader and for checking them again later.
+    /// </summary>
     public Credentials Shown { get; init; }
 
-    /// <summary>Whether another node asks on its client's behalf: then it is not sent on again.</summary>
+    /// <summary>Whether another node forwarded it. Such a request is not forwarded again.</summary>
     public bool IsForwarded { get; init; }
 
     /// <summary>Whether a stream is to end when this node has no leader.</summary>
     public bool NeedsLeader { get; init; }
 
-    /// <summary>Whether it is a step of the client's call, so that the client does not get its answer.</summary>
+    /// <summary>
+    /// Whether it is an internal step of the client's call (<see cref="StepAsync"/>), whose response is not sent to the
+    /// client.
+    /// </summary>
     public bool IsStep { get; private init; }
 
-    /// <summary>The method by which the leader gets it, if the leader must.</summary>
+    /// <summary>The method to call on the leader, if the request must be forwarded.</summary>
     public LeaderMethod? Method { get; private set; }
 
-    /// <summary>The message that the leader gets.</summary>
+    /// <summary>The message to send to the leader.</summary>
     public IMessage? Request { get; private set; }
 
-    /// <summary>The result that <c>Api</c> gave last.</summary>
+    /// <summary>The last result that <c>Api</c> reported.</summary>
     public Result? Result { get; private set; }
 
-    /// <summary>How the leader ended it, with the leader's answer.</summary>
+    /// <summary>The leader's status and response, if the request was forwarded.</summary>
     public EtcdStatus? Relayed { get; private set; }
 
-    /// <summary>Counts the memory of its answer, until that is sent.</summary>
+    /// <summary>Counts the memory of its response, until that is sent.</summary>
     public ResponseMeter Budget => _budget ??= BudgetOfAnswer();
 
-    /// <summary>Whether its budget holds memory for its answer.</summary>
+    /// <summary>Whether its budget holds memory for its response.</summary>
     public bool HasTakenRoom => _budget?.HasRoom == true;
 
     /// <inheritdoc/>
     protected override TimeSpan Wait => deadline.Left;
 
-    /// <summary>Notes what the leader gets, if the leader must see the request.</summary>
+    /// <summary>Sets the method and the message to use if the request must be forwarded to the leader.</summary>
     public EtcdCall Asking(LeaderMethod method, IMessage request)
     {
         (Method, Request) = (method, request);
         return this;
     }
 
-    /// <summary>Does a request on the client's behalf, with a time limit and a budget of its own.</summary>
-    /// <param name="act">Does it.</param>
-    /// <param name="outlivesClient">Whether it is done also for a client that is gone.</param>
+    /// <summary>Runs an internal request on the client's behalf, with its own timeout and budget.</summary>
+    /// <param name="act">Runs the request.</param>
+    /// <param name="outlivesClient">Whether it continues after the client has gone.</param>
     public async ValueTask<Reply> StepAsync(Func<EtcdCall, ValueTask<Reply>> act, bool outlivesClient = false)
     {
         using var own = Deadline.Start(EtcdLimits.LongestWait, Node.Time);
@@ -100,11 +108,11 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         }
     }
 
-    /// <summary>Makes a budget that its user releases.</summary>
+    /// <summary>Creates a budget that the caller must release.</summary>
     public ResponseMeter NewBudget() =>
         new(http.Api.Budgets.Responses.Open(BudgetOwner), isJson: !GrpcStream.Is(http.Request));
 
-    /// <summary>Finds what its caller may do by now; false when the token was revoked.</summary>
+    /// <summary>Looks up the caller's current rights; false if its token was revoked.</summary>
     public bool TryRenew(out Caller? caller)
     {
         caller = Caller is null ? null : Node.Authenticator!.Find(Shown);

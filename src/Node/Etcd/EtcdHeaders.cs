@@ -6,19 +6,21 @@ using RaftCluster.Node.Etcd.Messages;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>What every answer says of the cluster and of the node that gives it.</summary>
+/// <summary>
+/// Creates the header of each etcd response, with the cluster's id, this member's id, the revision and the Raft term.
+/// </summary>
 /// <param name="node">This node's name.</param>
-/// <param name="history">The cluster.</param>
-/// <param name="consensus">Tells the term.</param>
+/// <param name="history">Provides the cluster's id.</param>
+/// <param name="consensus">Provides the term.</param>
 internal sealed class EtcdHeaders(string node, History history, IClusterStatus consensus)
 {
     private readonly ulong _member = IdOf(node);
 
-    /// <summary>The number by which etcd's clients know a member: it follows from the member's name alone.</summary>
+    /// <summary>A member's numeric id in etcd's API, which is a hash of its name.</summary>
     public static ulong IdOf(string node) => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node)) is var id and > 0 ? id : 1;
 
-    /// <summary>The header of an answer.</summary>
-    /// <param name="revision">The revision of what it shows, or that it made.</param>
+    /// <summary>The header of a response.</summary>
+    /// <param name="revision">The revision that the request read or wrote.</param>
     public ResponseHeader At(long revision) => new()
     {
         ClusterId = history.ClusterId,

@@ -11,14 +11,17 @@ using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Which methods there are, by gRPC's paths and by those of the JSON gateway.</summary>
+/// <summary>
+/// The routing table of etcd's API. It creates the services, and maps the paths of gRPC and of the JSON gateway to
+/// their methods.
+/// </summary>
 internal sealed class EtcdMethods
 {
     private readonly Dictionary<string, EtcdMethod> _byGrpc = new(StringComparer.Ordinal);
     private readonly Dictionary<string, EtcdMethod> _byJson = new(StringComparer.Ordinal);
     private readonly int _longestRequest;
 
-    /// <param name="api">What the node consists of.</param>
+    /// <param name="api">The node's services.</param>
     public EtcdMethods(Http.HttpServices api)
     {
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
@@ -46,10 +49,10 @@ internal sealed class EtcdMethods
         (Grpc, Json) = (_byGrpc.ToFrozenDictionary(StringComparer.Ordinal), _byJson.ToFrozenDictionary(StringComparer.Ordinal));
     }
 
-    /// <summary>By <c>/package.Service/Method</c>.</summary>
+    /// <summary>The methods by gRPC path, <c>/package.Service/Method</c>.</summary>
     public FrozenDictionary<string, EtcdMethod> Grpc { get; }
 
-    /// <summary>By what follows <c>/v3/</c>.</summary>
+    /// <summary>The methods by gateway path, without the prefix <c>/v3/</c>.</summary>
     public FrozenDictionary<string, EtcdMethod> Json { get; }
 
     private void AddRows(RangeService ranges, KeyValueService rows, TransactionService transactions)
@@ -105,7 +108,10 @@ internal sealed class EtcdMethods
         Add("Maintenance/MoveLeader", "maintenance/transfer-leadership", MoveLeaderRequest.Parser, service.MoveLeaderAsync);
     }
 
-    /// <summary>Without the limit for requests: a row that just met it in etcd is a few bytes longer here.</summary>
+    /// <summary>
+    /// Adds the import without the limit on request size, because a row that just met the limit in etcd is a few bytes
+    /// longer here.
+    /// </summary>
     private void AddMigration(MigrationService service) => Add("Migration/Import", null, new UnaryMethod<ImportRequest>(
         ImportRequest.Parser,
         (call, request) =>
@@ -168,7 +174,7 @@ internal sealed class EtcdMethods
             AuthRoleRevokePermissionRequest.Parser, roles.RevokeAsync);
     }
 
-    /// <summary>Has the audit log record what changes the cluster. All of it is for administrators alone.</summary>
+    /// <summary>Assigns audit actions to the administrative methods, so that the audit log records them.</summary>
     private void Record()
     {
         foreach (var (method, action) in ((string, string)[])
@@ -200,7 +206,8 @@ internal sealed class EtcdMethods
         Add(grpc, json, new UnaryMethod<T>(parser, answer));
 
     /// <summary>
-    /// Adds a method that proposes, on any node. The leader gets the call itself where a proposal does not do.
+    /// Adds a write method, which proposes from any node. Where a proposal is not enough, the call itself is forwarded
+    /// to the leader.
     /// </summary>
     private void AddWrite<T>(
         LeaderMethod method, string json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
@@ -209,7 +216,7 @@ internal sealed class EtcdMethods
             ? new(EtcdStatus.RequestTooLarge)
             : answer(call.Asking(method, request), request));
 
-    /// <summary>Adds a method that only the leader answers.</summary>
+    /// <summary>Adds a method that only the leader handles.</summary>
     private void AddForLeader<T, TAnswer>(
         string grpc, string json, MessageParser<T> parser, MessageParser<TAnswer> answers, Func<EtcdCall, T, ValueTask<Reply>> answer)
         where T : class, IMessage<T>

@@ -7,21 +7,26 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Proposes the transactions of etcd's clients, and tells what came of them in etcd's terms.</summary>
-/// <param name="api">What the node consists of.</param>
+/// <summary>
+/// Proposes the transactions of etcd's clients to the log, and translates failures into etcd's statuses.
+/// </summary>
+/// <param name="api">The node's services.</param>
 internal sealed class EtcdProposals(NodeServices api)
 {
-    /// <summary>Any token may ask for it, and a leader that answers it has begun.</summary>
+    /// <summary>
+    /// The call that is forwarded to make the leader reach revision 1. Any token may call it, and a leader that
+    /// responds is at revision 1 or later.
+    /// </summary>
     private static readonly LeaderMethod _members = new(
         "Cluster/MemberList", MemberListResponse.Parser, IsRepeatable: true);
 
     private Func<RequestContext, Proposal?, Result?, (Outcome?, EtcdStatus?)>? _conclude;
 
     /// <summary>
-    /// Lets a new cluster begin at revision 1 when somebody asks where it is, as etcd does: to its clients 0 means no revision, and they
-    /// would miss what comes first.
+    /// Raises a new cluster to revision 1 when a client first needs its revision. etcd starts at 1: to its clients 0
+    /// means no revision, and they would miss the first changes.
     /// </summary>
-    /// <returns>Why it stays at 0; null when it has begun.</returns>
+    /// <returns>Why the cluster stays at 0; null on success.</returns>
     public async ValueTask<EtcdStatus?> BeginAsync(EtcdCall call)
     {
         if (api.Store.Applied.Revision > 0)
@@ -33,18 +38,23 @@ internal sealed class EtcdProposals(NodeServices api)
         return reply.Status == EtcdStatus.Ok ? null : reply.Status;
     }
 
-    /// <summary>Proposes.</summary>
+    /// <summary>Proposes a transaction and waits for its outcome.</summary>
     /// <param name="transaction">The transaction as <see cref="EntryCodec"/> encodes it.</param>
     /// <param name="call">The request.</param>
-    /// <param name="removesMany">Whether it removes ranges, which the leader checks against the room on its
-    /// disk.</param>
-    /// <returns>What it did; or the status to end the call with, which has the leader's answer if the call went
-    /// there.</returns>
+    /// <param name="removesMany">
+    /// Whether it removes ranges, which the leader checks against the free space on its disk.
+    /// </param>
+    /// <returns>
+    /// The outcome; or the status to end the call with, which includes the leader's response if the call was forwarded.
+    /// </returns>
     public ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeAsync(
         ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany = false) =>
         ProposalPath.RunAsync(call, transaction, removesMany, call.Deadline, _conclude ??= Conclude);
 
-    /// <summary>Does as <see cref="ProposeAsync"/>, also under a leader of 0.1.0, which takes none of etcd's calls.</summary>
+    /// <summary>
+    /// Like <see cref="ProposeAsync"/>, but also works with a leader of version 0.1.0, which accepts no forwarded etcd
+    /// calls.
+    /// </summary>
     public async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeToAnyLeaderAsync(
         ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany)
     {
@@ -53,7 +63,8 @@ internal sealed class EtcdProposals(NodeServices api)
     }
 
     /// <summary>
-    /// Tells the status of a write that this node did not conclude, and notes the revision of a relayed answer.
+    /// Returns the status of a write that this node did not complete itself, and records the revision of the leader's
+    /// response in the session.
     /// </summary>
     public EtcdStatus StatusOf(EtcdCall call, Result? result)
     {
@@ -102,7 +113,10 @@ internal sealed class EtcdProposals(NodeServices api)
             : EtcdStatus.TimedOut;
     }
 
-    /// <summary>Makes revisions in a way that members of an earlier version know: a lease that ends at once leaves nothing behind.</summary>
+    /// <summary>
+    /// Creates revisions in a way that members of an earlier version support: it grants a lease and ends it at once,
+    /// which leaves nothing behind.
+    /// </summary>
     private async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> GrantAndEndAsync(EtcdCall call)
     {
         var granted = await ProposeAsync(

@@ -8,7 +8,10 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Puts etcd's API on the node's port. Its services are made by the first call, so a start takes no longer for them.</summary>
+/// <summary>
+/// Serves etcd's API on the node's HTTP port. Its services are created on the first call, so they do not slow down
+/// startup.
+/// </summary>
 internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
 {
     private EtcdServer? _server;

@@ -5,16 +5,18 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Holds the reads of etcd's clients until this node is as fresh as they ask.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="proposals">Lets a new cluster begin.</param>
+/// <summary>
+/// Delays the reads of etcd's clients until this node is as up to date as they require, and provides views of the rows.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="proposals">Raises a new cluster to revision 1.</param>
 internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
 {
-    /// <summary>Takes a view of what this node has now.</summary>
+    /// <summary>Opens a view of this node's current rows.</summary>
     public IRowReader Read() => api.Session.Read();
 
-    /// <summary>Waits until this node has all that was acknowledged before the request.</summary>
-    /// <returns>Why it can't tell; null when it has.</returns>
+    /// <summary>Waits until this node has applied every write that was acknowledged before the request.</summary>
+    /// <returns>The error if that can't be confirmed; null on success.</returns>
     public async ValueTask<EtcdStatus?> ConfirmAsync(EtcdCall call)
     {
         if (await api.Session.ConfirmAsync(call.Deadline) != Passage.Open)
@@ -28,7 +30,7 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
 
     /// <summary>Waits until rows may be read.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="isLocal">Whether the client takes what this node has.</param>
+    /// <param name="isLocal">Whether the client accepts this node's state as it is (a serializable read).</param>
     /// <returns>Why they may not; null when they may.</returns>
     public async ValueTask<EtcdStatus?> PrepareAsync(EtcdCall call, bool isLocal)
     {
@@ -48,8 +50,8 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
             return isLocal ? null : EtcdStatus.TimedOut;
         }
 
-        // Other requests go on at revision 0, but programs watch from the revision of a read: it is refused if there
-        // can be none.
+        // Other requests may proceed at revision 0, but clients watch from the revision of a read. So a read is
+        // rejected if the revision can't be raised.
         return await proposals.BeginAsync(call);
     }
 }

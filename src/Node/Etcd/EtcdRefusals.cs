@@ -5,14 +5,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Says in etcd's terms why a request got no answer of this node's making.</summary>
+/// <summary>Translates the node's problems, results and failed outcomes into etcd's statuses.</summary>
 internal static class EtcdRefusals
 {
-    /// <summary>Of a problem, if there is one.</summary>
+    /// <summary>The status for a problem; null if there is no problem.</summary>
     public static EtcdStatus? OfAny(Problem? problem) => problem is null ? null : Of(problem);
 
     /// <summary>
-    /// Of a result that is no success. The leader's answer to a call that was sent on comes with the status.
+    /// The status for a result other than a local success. For a forwarded call, it includes the leader's response.
     /// </summary>
     public static EtcdStatus Of(EtcdCall call, Result? result) => result switch
     {
@@ -22,7 +22,7 @@ internal static class EtcdRefusals
         _ => throw new InvariantException($"no status for {result}"),
     };
 
-    /// <summary>Of what the state machine refused; null for a success.</summary>
+    /// <summary>The status for an outcome that the state machine rejected; null for a success.</summary>
     public static EtcdStatus? Of(Outcome outcome) => outcome switch
     {
         Outcome.Failed { Kind: FailureKind.LeaseAbsent } => EtcdStatus.LeaseNotFound,
@@ -37,7 +37,7 @@ internal static class EtcdRefusals
         _ => null,
     };
 
-    /// <summary>Of a problem.</summary>
+    /// <summary>The status for a problem.</summary>
     public static EtcdStatus Of(Problem problem) => problem.Code switch
     {
         ProblemCode.Forbidden => EtcdStatus.PermissionDenied,

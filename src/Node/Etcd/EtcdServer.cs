@@ -10,8 +10,11 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>Answers clients of etcd, on the port of the HTTP API: gRPC, the JSON gateway, and what tools ask before they begin.</summary>
-/// <param name="api">What the node consists of.</param>
+/// <summary>
+/// Serves etcd's clients on the HTTP port: gRPC, the JSON gateway, and the endpoints that tools probe first. For each
+/// call it finds the method, authenticates the caller, applies the deadline and sends the response.
+/// </summary>
+/// <param name="api">The node's services.</param>
 internal sealed class EtcdServer(Http.HttpServices api)
 {
     private const string GrpcRoot = "/etcdserverpb.";
@@ -28,13 +31,13 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private readonly Probes _probes = new(api);
     private readonly EtcdUse _use = new(api);
 
-    /// <summary>Whether a request is one of an etcd client.</summary>
+    /// <summary>Whether a request belongs to etcd's API.</summary>
     public static bool Is(HttpRequest request, string path) =>
         GrpcStream.Is(request)
         || JsonMethodOf(path) is not null
         || Probes.Is(request, path);
 
-    /// <summary>Answers a request of an etcd client.</summary>
+    /// <summary>Handles a request of an etcd client.</summary>
     public ValueTask AnswerAsync(Call call, string path) =>
         GrpcStream.Is(call.Request) ? AnswerGrpcAsync(call, path)
         : JsonMethodOf(path) is { } method ? AnswerJsonAsync(call, method)
@@ -45,8 +48,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         Array.Find(_jsonRoots, root => path.StartsWith(root, StringComparison.Ordinal)) is { } root ? path[root.Length..] : null;
 
     /// <summary>
-    /// A method that needs no token takes only short messages. Otherwise anybody could keep the node unpacking and
-    /// parsing megabytes.
+    /// The maximum message length for a method. One that needs no token accepts only short messages, or anybody could
+    /// keep the node decompressing and parsing megabytes.
     /// </summary>
     private int LongestFor(EtcdMethod? method) => method is { IsOpen: true } ? LongestWithoutToken : _longest;
 
@@ -57,7 +60,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
         stream.Begin();
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
         {
-            // The end of a call could not be told, so nothing is begun.
+            // Without HTTP/2 the call's final status could not be sent, so do not start it.
             call.Etcd = (EtcdMethod.Unknown, StatusCode.Internal);
             stream.End(new EtcdStatus(StatusCode.Internal, "gRPC requires HTTP/2"), hasMessage: false);
             return;
@@ -138,14 +141,15 @@ internal sealed class EtcdServer(Http.HttpServices api)
     }
 
     /// <summary>
-    /// Counts a long answer that no budget has counted, as one from the log, or replaces it if there is none.
+    /// Reserves memory for a long response that no budget has counted yet, such as one from the log. If there is none,
+    /// it returns an error instead.
     /// </summary>
     private static Reply TakeRoom(Call call, EtcdMethod method, Reply reply)
     {
         var length = reply.Message?.CalculateSize() ?? 0;
         if (!call.AdmitsResponse(length))
         {
-            // A write may be done, so its client must hear that the outcome is unknown.
+            // A write may have been applied, so its client must be told that the outcome is unknown.
             return method is { IsOfRows: true, IsWrite: false } ? EtcdStatus.TooManyRequests : EtcdStatus.TimedOut;
         }
 
@@ -155,7 +159,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private ValueTask<Reply> AnswerAsync(Call call, EtcdMethod method, IEtcdStream stream)
     {
-        // Until it has its answer: a client that leaves counts as one that cancels.
+        // Record the call as cancelled until it has a response, in case the client leaves.
         call.Etcd = (method, StatusCode.Canceled);
         return method.IsStream ? ServeStreamAsync(call, method, stream) : ServeAsync(call, method, stream);
     }
@@ -230,8 +234,9 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
             var reply = await method.AnswerAsync(call, stream);
             reply = call.HasTakenRoom ? reply : TakeRoom(http, method, reply);
-            // The client's own time was too short: that is no fault of the cluster's.
-            return isCut && !method.IsStream && reply.Status.Code == StatusCode.Unavailable && deadline.IsOver ? EtcdStatus.DeadlineExceeded : reply;
+            // The client's own deadline was too short, so do not report the cluster as unavailable.
+            var hasTimedOut = isCut && !method.IsStream && reply.Status.Code == StatusCode.Unavailable && deadline.IsOver;
+            return hasTimedOut ? EtcdStatus.DeadlineExceeded : reply;
         }
         catch (OperationCanceledException) when (!http.Aborted.IsCancellationRequested && (method.IsStream ? limit?.IsCancellationRequested == true : deadline.IsOver))
         {
@@ -239,7 +244,9 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
     }
 
-    /// <summary>Ends a stream at its client's deadline, unless that is further off than a timer can count.</summary>
+    /// <summary>
+    /// Creates a token source that ends a stream at its client's deadline, unless that is too far off for a timer.
+    /// </summary>
     private static CancellationTokenSource Limit(TimeSpan time, CancellationToken aborted)
     {
         var limit = CancellationTokenSource.CreateLinkedTokenSource(aborted);

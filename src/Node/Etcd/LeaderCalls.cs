@@ -10,22 +10,25 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd;
 
-/// <summary>A method as a follower calls it on the leader.</summary>
-/// <param name="Name">Its service and its name, as <c>KV/Put</c>.</param>
-/// <param name="Answers">Reads the leader's answer.</param>
-/// <param name="IsRepeatable">Whether it may be sent again although nobody knows what became of it.</param>
+/// <summary>Describes an etcd method that a follower can forward to the leader.</summary>
+/// <param name="Name">Its service and its name, such as <c>KV/Put</c>.</param>
+/// <param name="Answers">Parses the leader's response.</param>
+/// <param name="IsRepeatable">Whether it may be retried when its outcome is unknown.</param>
 internal sealed record LeaderMethod(string Name, MessageParser Answers, bool IsRepeatable = false);
 
-/// <summary>Carries a call to the leader as it came, when <c>Api</c> decides so, and brings the answer back.</summary>
+/// <summary>
+/// Forwards an etcd call unchanged to the leader, when <c>Api</c> decides so, and returns the leader's response.
+/// </summary>
 internal static class LeaderCalls
 {
-    /// <summary>Stands for an answer that the leader has to give. No client ever sees it.</summary>
+    /// <summary>
+    /// A marker that a handler returns when the leader must handle the call. It is never sent to a client.
+    /// </summary>
     public static readonly EtcdStatus AskLeader = new(StatusCode.Unavailable, "");
 
-    /// <summary>Answers a call that only the leader can answer.</summary>
-    /// <param name="call">The call, which knows what it is asking.</param>
-    /// <param name="here">Answers it on a node that leads, with <see cref="AskLeader"/> when it leads no
-    /// longer.</param>
+    /// <summary>Handles a call on the leader: locally if this node leads, otherwise by forwarding it.</summary>
+    /// <param name="call">The call, whose method and message for forwarding are set.</param>
+    /// <param name="here">Handles it locally. It returns <see cref="AskLeader"/> if this node no longer leads.</param>
     public static async ValueTask<Reply> AnswerAsync(EtcdCall call, Func<ValueTask<Reply>> here)
     {
         Reply? own = null;
@@ -40,8 +43,8 @@ internal static class LeaderCalls
         }
     }
 
-    /// <summary>Sends a call with one message on, as its client would.</summary>
-    /// <returns>What became of it; and the leader's status with its answer, if one came.</returns>
+    /// <summary>Forwards a unary call, as its client would send it.</summary>
+    /// <returns>How the forwarding ended; and the leader's status with its response, if one arrived.</returns>
     public static async ValueTask<(Forwarded End, EtcdStatus? Status)> SendAsync(
         EtcdCall call, Member leader, Deadline deadline)
     {
@@ -79,7 +82,7 @@ internal static class LeaderCalls
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
             if (length > ResponseMeter.Small && call.Budget.Spend(length) is not null)
             {
-                // The leader has done it, so this is no refusal.
+                // The leader has already run the call, so this must not be reported as a rejection.
                 return EtcdStatus.AnswerLost;
             }
 

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Faults;
 
-/// <summary>Says in one line what an exception says in several.</summary>
+/// <summary>Joins the lines of an exception's message into one, for logs and error messages.</summary>
 internal static class OneLine
 {
     public static string Of(Exception exception) => Of(exception.Message);

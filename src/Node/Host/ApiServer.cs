@@ -5,32 +5,39 @@ using RaftCluster.Node.Http.Listening;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>The side of a running node that clients see. It stops its parts in their order.</summary>
-/// <param name="api">The parts that requests use.</param>
+/// <summary>
+/// The client-facing part of a running node. It owns the listener and the services behind it, and stops them in the
+/// right order.
+/// </summary>
+/// <param name="api">The services that requests use.</param>
 /// <param name="listener">The port; null in a simulation.</param>
-/// <param name="keeper">Keeps an idle node's staleness known.</param>
-/// <param name="ending">Ends the requests that wait.</param>
+/// <param name="keeper">Keeps an idle node's staleness up to date.</param>
+/// <param name="ending">Cancels the requests that are waiting.</param>
 internal sealed class ApiServer(
     Http.HttpServices api, ApiListener? listener, FreshnessKeeper keeper, CancellationTokenSource ending) : IAsyncDisposable
 {
-    /// <summary>How long requests may go on undisturbed once the node does not lead and nobody new comes: a write takes milliseconds.</summary>
+    /// <summary>
+    /// How long requests may continue once the node has stopped leading and accepting clients. A write takes only
+    /// milliseconds.
+    /// </summary>
     private static readonly TimeSpan _longestRest = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The parts that its requests use.</summary>
+    /// <summary>The services that its requests use.</summary>
     internal NodeServices Node => api;
 
     /// <summary>The readers of the change feed.</summary>
     internal ChangeHub Feeds => api.Feeds;
 
-    /// <summary>Says that the node is no longer ready, so that no new clients come.</summary>
+    /// <summary>Marks the node as not ready, so that no new clients are sent to it.</summary>
     public void BeginStop() => api.Health.IsStopping = true;
 
-    /// <summary>Stops to listen and finishes what is under way.</summary>
-    /// <param name="cancellation">Cancelled when what is still under way is to be cut off.</param>
+    /// <summary>Stops listening, and lets the requests in progress finish.</summary>
+    /// <param name="cancellation">Aborts the requests that are still in progress.</param>
     public async Task StopAsync(CancellationToken cancellation)
     {
         BeginStop();
-        // Feeds have no end of their own: their readers go on at another node. So do those who wait for a lock, or for a leader.
+        // Feeds never end by themselves, so stop them: their readers resume on another node. So do requests that wait
+        // for a lock or a leader.
         foreach (var feature in api.Features)
         {
             feature.BeginStop();

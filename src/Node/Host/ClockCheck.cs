@@ -6,17 +6,21 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>A history that is ahead of this machine's clock: the clock is not set yet, or a leader's was wrong once.</summary>
+/// <summary>
+/// Checks at startup whether the time of the stored history is ahead of this machine's clock. That means that the clock
+/// is not set yet, or that a leader's clock was once wrong.
+/// </summary>
 internal static partial class ClockCheck
 {
     private static readonly TimeSpan _untilClockIsLookedAt = TimeSpan.FromSeconds(1);
 
-    /// <summary>How often the other nodes are asked, in looks.</summary>
+    /// <summary>The other nodes are queried once in this many polls.</summary>
     private const int AskEach = 5;
 
     /// <summary>
-    /// Waits while the history is ahead of the clock. A machine that was just switched on sets its clock soon. When the other nodes' clocks
-    /// agree with this one's, it is the history that is wrong, and the node goes on: time stands still in it until the clocks have come there.
+    /// Waits while the history is ahead of the clock, because a machine that has just booted sets its clock soon. If
+    /// the other nodes' clocks agree with this one's, the history is wrong, and the node continues. The history's time
+    /// then stands still until the clocks catch up.
     /// </summary>
     /// <returns>False when the node was told to stop first.</returns>
     public static async Task<bool> WaitAsync(

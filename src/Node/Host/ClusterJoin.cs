@@ -6,20 +6,23 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>A new node's way into a cluster: it asks any member, is told who the members are, and notes that before it serves.</summary>
+/// <summary>
+/// Joins a new node to an existing cluster. The node sends a join request to any member, receives the list of members,
+/// and stores it before it serves.
+/// </summary>
 internal static partial class ClusterJoin
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _checkTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Joins, however long that takes; the folder is the node's own then.</summary>
+    /// <summary>Joins, retrying indefinitely, and then claims the data folder.</summary>
     /// <param name="options">The node's options.</param>
-    /// <param name="folder">Its folder, which is nobody's yet.</param>
+    /// <param name="folder">Its folder, which is not claimed yet.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">Where it logs.</param>
-    /// <param name="stop">Ends it.</param>
-    /// <returns>Why it can't; null when it has.</returns>
+    /// <param name="stop">Cancels the join.</param>
+    /// <returns>Why it can't join; null on success.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
     public static async Task<StartFault?> RunAsync(
         NodeOptions options, DataFolder folder, TimeProvider time, ILogger log, CancellationToken stop)
@@ -45,17 +48,17 @@ internal static partial class ClusterJoin
     }
 
     /// <summary>
-    /// Looks for the cluster that one of those who would begin it belongs to: it may have been removed since, or have lost its disk, or the
-    /// cluster may have been restored under another id.
+    /// Checks whether the cluster already exists, before an initial member with an empty folder starts a new one. The
+    /// member may have been removed or lost its disk, or the cluster may have been restored under another id.
     /// </summary>
-    /// <returns>Through whom it can be joined; null when there is none.</returns>
+    /// <returns>The URL through which it can be joined; null if there is no cluster.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
     public static async Task<Uri?> FindAsync(NodeOptions options, CancellationToken stop)
     {
         using var client = new MembersClient(options.Security, static () => []);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
         expiry.CancelAfter(_checkTimeout);
-        // What --join names may be this node, or be away.
+        // The --join address may be this node or be down, so query the other members too.
         var others = options.Members.Where(member => member.Id != options.Node).Select(member => member.Url).Prepend(options.Join!).Distinct();
         var found = await Task.WhenAll(others.Select(async at =>
         {
@@ -72,8 +75,8 @@ internal static partial class ClusterJoin
     }
 
     /// <summary>
-    /// Sees that a folder which has a member's data already is not another cluster's than the one it is to join. A node that
-    /// can't be asked now is no reason not to start: the folder knows the way to its own cluster.
+    /// Checks that an existing data folder belongs to the cluster named by <c>--join</c>. If that address is
+    /// unreachable the node starts anyway, because the folder has its own cluster's members.
     /// </summary>
     /// <returns>Why it must not be used; null when it may.</returns>
     public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
@@ -110,7 +113,7 @@ internal static partial class ClusterJoin
             return new StartFault(ExitCode.JoinRefused, $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'");
         }
 
-        // The identity last: with it the folder counts as this node's, and the members must be known by then.
+        // Write the identity last. It makes the folder this node's, so the members must be stored by then.
         NodeStorage.Join(folder.Path, members.ToConfiguration());
         return folder.Claim(identity, options.Stated);
     }

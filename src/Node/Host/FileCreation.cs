@@ -2,20 +2,21 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>Who may read the files that this process makes.</summary>
+/// <summary>Sets the permissions of the files that this process creates.</summary>
 internal static partial class FileCreation
 {
     /// <summary>The rights of users who are neither the owner nor of the group.</summary>
     private const uint Others = 7;
 
     /// <summary>
-    /// Takes them from others, whatever the folder is: rows are in the log, the store, snapshots and backups. The group's stay as they were.
+    /// Adds all rights of other users to the umask, because the log, the store, snapshots and backups contain rows,
+    /// wherever they are. The group's rights are unchanged.
     /// </summary>
     public static void KeepFromOthers()
     {
         if (!OperatingSystem.IsWindows())
         {
-            // It can only be read by being set.
+            // The umask can be read only by setting it.
             _ = SetMask(SetMask(Others) | Others);
         }
     }

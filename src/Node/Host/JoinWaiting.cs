@@ -11,7 +11,8 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// What a node answers at its HTTP address while it waits to join: that it lives, so that no supervisor ends it, and that it serves nothing yet.
+/// A temporary HTTP server for a node that waits to join. It reports that the node is alive, so that no supervisor
+/// kills it, and rejects all other requests.
 /// </summary>
 /// <param name="options">The node's options.</param>
 /// <param name="time">The clock.</param>
@@ -19,10 +20,13 @@ internal sealed class JoinWaiting(NodeOptions options, TimeProvider time) : IDis
 {
     private ApiListener? _listener;
 
-    /// <summary>Why it waits, as it was last told; null while it does not.</summary>
+    /// <summary>The latest reason for waiting; null before the first.</summary>
     public string? Reason { get; private set; }
 
-    /// <summary>It has to wait. Where the address can't be listened on, the node says so once it has joined.</summary>
+    /// <summary>
+    /// Sets the reason, and starts the server on the first call. If the address can't be listened on, the node reports
+    /// that after it has joined.
+    /// </summary>
     public async Task TellAsync(string reason)
     {
         var isFirst = Reason is null;
@@ -44,7 +48,7 @@ internal sealed class JoinWaiting(NodeOptions options, TimeProvider time) : IDis
         }
         catch (Exception taken) when (taken is IOException or SocketException or ArgumentException)
         {
-            // It waits all the same.
+            // Keep waiting without the server.
         }
     }
 

@@ -20,23 +20,23 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
-/// <content>The last stage, which tests also run on scripted agreement.</content>
+/// <content>The last stage of startup, the API. Tests also run it on a scripted consensus layer.</content>
 internal sealed partial class NodeHost
 {
-    /// <summary>Builds the parts that serve requests, and starts to listen.</summary>
+    /// <summary>Builds the services that handle requests, and starts listening.</summary>
     /// <param name="options">The node's options.</param>
     /// <param name="history">The history that its tokens name.</param>
-    /// <param name="consensus">The port to agreement.</param>
+    /// <param name="consensus">The consensus layer.</param>
     /// <param name="store">The rows.</param>
-    /// <param name="leases">Who counts the time of leases.</param>
-    /// <param name="backups">Who makes backups.</param>
-    /// <param name="checkWritable">Tries the data folder: what is wrong with it, or null.</param>
+    /// <param name="leases">Tracks the expiry of leases.</param>
+    /// <param name="backups">Creates backups.</param>
+    /// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
     /// <param name="logging">Where it logs.</param>
     /// <param name="time">The cluster's clock, which one wrong machine does not move.</param>
-    /// <param name="space">The room on its disk; null when it is not watched.</param>
-    /// <param name="diagnosis">What it measures of itself; null for a new one.</param>
-    /// <param name="audit">Where what administrators ask for is written; null for nowhere.</param>
-    /// <param name="connections">The places for its connections; null for as many as files may be open.</param>
+    /// <param name="space">Monitors its free disk space; null if that is not monitored.</param>
+    /// <param name="diagnosis">The node's measurements; null to create them.</param>
+    /// <param name="audit">The audit log; null for none.</param>
+    /// <param name="connections">The connection slots; null to derive them from the limit on open files.</param>
     /// <param name="leaderless">Serves tables without a leader; null where there can be none.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     internal static async Task<ApiServer> StartApiAsync(

@@ -23,8 +23,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// Builds a node in a folder that is its own. Storage, agreement and the API come up in this order. Each stage runs the next
-/// within its <c>using</c>s, so the parts go down in the other order, whichever stage fails.
+/// Builds and runs a node in a data folder that it has claimed. It starts storage, consensus and the API, in that
+/// order. Each stage runs the next inside its <c>using</c>s, so the components stop in reverse order, whichever stage
+/// fails.
 /// </summary>
 internal sealed partial class NodeHost(
     NodeOptions options,
@@ -36,15 +37,15 @@ internal sealed partial class NodeHost(
     ILogger log,
     TimeProvider time)
 {
-    /// <summary>How long each step of a stop may take before it is cut short.</summary>
+    /// <summary>The timeout of each step of a shutdown.</summary>
     private static readonly TimeSpan _stepOfStop = TimeSpan.FromSeconds(5);
 
     /// <summary>Opens the log and the rows, and runs the node on them until it is told to stop.</summary>
-    /// <returns>Why it could not start or go on; null after a clean stop.</returns>
+    /// <returns>Why it could not start or continue; null after a clean stop.</returns>
     public async Task<StartFault?> RunAsync()
     {
         using var audit = AuditLog.Of(options, folder.Path, time);
-        // Beside the opening of log and rows: a start takes no longer for it.
+        // Write the audit line while the log and the rows are opened, so that it does not delay startup.
         var noted = Task.Run(() => NoteStartAsync(audit));
         try
         {
@@ -64,7 +65,7 @@ internal sealed partial class NodeHost(
         }
     }
 
-    /// <summary>Checks the options against what is stored, and opens agreement.</summary>
+    /// <summary>Checks the options against the stored state, and opens the consensus layer.</summary>
     private async Task<StartFault?> RunOnAsync(NodeStorage storage, AuditLog audit)
     {
         try
@@ -95,7 +96,7 @@ internal sealed partial class NodeHost(
                 time,
                 logging.CreateLogger("RaftCluster.Node.Space"));
             space.Budget.Add(() => storage.Rows.WorkingRoom, storage.Rows.Limit);
-            // Its libraries are loaded with it, and only then.
+            // The tracing libraries are loaded only if tracing is on.
             using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
             await using var consensus = ConsensusNode.Open(
                 OptionsOf(options) with
@@ -110,12 +111,12 @@ internal sealed partial class NodeHost(
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
         {
-            // The rows opened, so the next start would come as far as this one, and no further.
+            // The rows opened despite the damage. Record it, or the next start would fail at the same point.
             return new StartFault(ExitCode.Corrupt, storage.NoteDamage(OneLine.Of(damaged)));
         }
     }
 
-    /// <summary>Listens, and starts all that works in the background.</summary>
+    /// <summary>Opens the ports, starts the background work, and serves until the node is stopped or removed.</summary>
     private async Task<StartFault?> ServeAsync(RowStore store, NodeSpace space, ConsensusNode consensus, AuditLog audit)
     {
         try
@@ -171,7 +172,7 @@ internal sealed partial class NodeHost(
             var signs = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
             await Task.WhenAny(stop.Requested, consensus.Removed);
             var removed = consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
-            // No heartbeat is sent any more: a stop that hangs is ended by the time a stop may take.
+            // Stop the watchdog's heartbeats. If the shutdown hangs, the service manager's stop timeout ends it.
             await signs.DisposeAsync();
             supervisor.Stopping(removed is null ? "hands over, and finishes what is under way" : removed);
             await StopAsync(api, consensus);
@@ -201,7 +202,10 @@ internal sealed partial class NodeHost(
     private static TraceExport StartTraces(NodeOptions options, ILoggerFactory logging, TimeProvider time) =>
         TraceExport.Start(options, logging.CreateLogger("RaftCluster.Node.Tracing"), time);
 
-    /// <summary>Lets clients and the other nodes go on without a gap: hands over first, then finishes, then falls silent.</summary>
+    /// <summary>
+    /// Stops without an outage: it transfers the leadership, then finishes the requests in progress, and then stops
+    /// consensus.
+    /// </summary>
     private async Task StopAsync(ApiServer api, ConsensusNode consensus)
     {
         LogStopping(log, options.Node);
@@ -211,7 +215,10 @@ internal sealed partial class NodeHost(
         await InTimeAsync(token => new ValueTask(consensus.StopAsync(token)));
     }
 
-    /// <summary>A step that takes too long is cut short: what it would have finished is unknown to its caller, not lost.</summary>
+    /// <summary>
+    /// Runs a step of the shutdown with a timeout. Work that is cut off has an unknown outcome for its caller, but is
+    /// not lost.
+    /// </summary>
     private async Task InTimeAsync(Func<CancellationToken, ValueTask> step)
     {
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop.Hurry);
@@ -222,11 +229,11 @@ internal sealed partial class NodeHost(
         }
         catch (OperationCanceledException) when (expiry.IsCancellationRequested)
         {
-            // The next step goes on from here.
+            // Continue with the next step.
         }
     }
 
-    /// <summary>The options that concern agreement.</summary>
+    /// <summary>The options of the consensus layer.</summary>
     public static ConsensusOptions OptionsOf(NodeOptions options) => new()
     {
         Self = options.Self,

@@ -26,10 +26,10 @@ internal static partial class NodeProcess
         return await RunAsync(options, stop, log => new TaskFailures(log, FailStop.Now, time).UseForProcess(), time);
     }
 
-    /// <summary>Runs a node in a process that may have others.</summary>
+    /// <summary>Runs a node in a process that may host other nodes too.</summary>
     /// <param name="options">Its options.</param>
     /// <param name="stop">Tells it to stop.</param>
-    /// <param name="watchTasks">Gets its log before any background work starts.</param>
+    /// <param name="watchTasks">Called with the node's logger before any background work starts.</param>
     /// <param name="time">The clock.</param>
     internal static async Task<int> RunAsync(
         NodeOptions options, StopSignal stop, Action<ILogger> watchTasks, TimeProvider time)
@@ -77,7 +77,10 @@ internal static partial class NodeProcess
         return ExitCode.Ok;
     }
 
-    /// <summary>Makes the folder this node's own: as it was, as a member of a new cluster, or by joining one. It stays new when the node is told to stop first.</summary>
+    /// <summary>
+    /// Claims the data folder: an existing one after a check, and a new one by starting or joining a cluster. The
+    /// folder stays unclaimed if the node is stopped first.
+    /// </summary>
     private static async Task<StartFault?> ClaimAsync(
         NodeOptions options, DataFolder folder, StopSignal stop, ILogger log, TimeProvider time)
     {
@@ -89,7 +92,8 @@ internal static partial class NodeProcess
 
         try
         {
-            return (options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token)) is { } through
+            var through = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
+            return through is not null
                 ? await ClusterJoin.RunAsync(options with { Join = through, Members = [] }, folder, time, log, stop.Token)
                 : folder.Claim(NodeIdentity.Of(options), options.Stated);
         }
@@ -99,7 +103,7 @@ internal static partial class NodeProcess
         }
     }
 
-    /// <summary>What was not stated is as the folder has it.</summary>
+    /// <summary>Takes the cluster's name, id and initial members from the folder's identity.</summary>
     private static NodeOptions OptionsIn(NodeOptions options, NodeIdentity identity)
     {
         var initial = MemberList.Read(string.Join(',', identity.Members), static wrong => throw new InvalidDataException(wrong));

@@ -1,17 +1,17 @@
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// Stops the node when its standard input ends: whoever started it wants it to, or is gone. A killed parent can't stop
-/// its nodes, but the kernel closes its end of their pipes.
+/// Stops the node when its standard input ends, which means that its parent process has closed it or has exited. A
+/// killed parent can't stop its nodes, but the kernel closes its end of their pipes.
 /// </summary>
 internal static class ParentWatch
 {
-    /// <summary>Begins to watch.</summary>
-    /// <param name="stop">Told once the input ends.</param>
+    /// <summary>Starts watching.</summary>
+    /// <param name="stop">Signalled when the input ends.</param>
     public static void Start(StopSignal stop)
     {
         var input = Console.OpenStandardInput();
-        // A thread of its own, which the process does not wait for: reading a pipe can't be cancelled.
+        // Use a background thread, which the process does not wait for, because reading a pipe can't be cancelled.
         new Thread(() => Watch(input, stop)) { IsBackground = true, Name = "parent watch" }.Start();
     }
 
@@ -22,7 +22,7 @@ internal static class ParentWatch
         {
             while (input.Read(ignored) > 0)
             {
-                // What is written there has no meaning.
+                // The input is ignored.
             }
         }
         catch (IOException)

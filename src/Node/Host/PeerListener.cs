@@ -12,25 +12,25 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// The port where the other nodes connect. A server of its own, so that it outlives the API's at a stop: requests
-/// under way still need agreement.
+/// Listens on the port where the other nodes connect. It is a separate server, so that it outlives the API's at
+/// shutdown: requests in progress still need consensus.
 /// </summary>
 internal sealed class PeerListener : IAsyncDisposable
 {
-    /// <summary>How long a connection may take to say which node it is of.</summary>
+    /// <summary>How long a connection may take to identify its node.</summary>
     private static readonly TimeSpan _silence = TimeSpan.FromSeconds(10);
 
     private readonly KestrelServer _server;
 
     private PeerListener(KestrelServer server) => _server = server;
 
-    /// <summary>Starts to listen.</summary>
-    /// <param name="address">Where.</param>
+    /// <summary>Starts listening.</summary>
+    /// <param name="address">The address to listen on.</param>
     /// <param name="serve">Serves one connection to its end.</param>
     /// <param name="logging">Where the server logs.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="places">The places for connections.</param>
-    /// <param name="protection">What is not spoken in clear; null when everything is.</param>
+    /// <param name="places">The port's connection slots.</param>
+    /// <param name="protection">The port's TLS settings; null for plaintext only.</param>
     public static async Task<PeerListener> StartAsync(
         IPEndPoint address, Func<ConnectionContext, Task> serve, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
     {
@@ -69,12 +69,15 @@ internal sealed class PeerListener : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        // Whatever connection is still open belongs to another node, which connects again elsewhere or later.
+        // Abort the remaining connections. They belong to other nodes, which reconnect later or elsewhere.
         await _server.StopAsync(new CancellationToken(canceled: true));
         _server.Dispose();
     }
 
-    /// <summary>Closes a connection that does not say in time which node it is of; one of a node keeps its place.</summary>
+    /// <summary>
+    /// Closes a connection that does not identify its node in time. An admitted connection counts as busy, so it keeps
+    /// its slot.
+    /// </summary>
     private sealed class Admission : IPeerAdmission, IDisposable
     {
         private readonly HeldConnection? _held;
@@ -97,7 +100,7 @@ internal sealed class PeerListener : IAsyncDisposable
         public void Dispose() => _limit.Dispose();
     }
 
-    /// <summary>The server wants to know who answers its requests; on this port there are none.</summary>
+    /// <summary>Kestrel requires an HTTP application, although this port has no HTTP requests.</summary>
     private sealed class NoHttp : IHttpApplication<IFeatureCollection>
     {
         public IFeatureCollection CreateContext(IFeatureCollection contextFeatures) => contextFeatures;

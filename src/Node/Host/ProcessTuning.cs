@@ -3,7 +3,9 @@ using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>What a node asks of the C library's allocator, of the system and of the thread pool, before anything else uses them.</summary>
+/// <summary>
+/// Configures the C library's allocator, the process limits and the thread pool, before anything else uses them.
+/// </summary>
 internal static unsafe class ProcessTuning
 {
     // glibc's M_TRIM_THRESHOLD, M_MMAP_THRESHOLD and M_ARENA_MAX.
@@ -14,9 +16,9 @@ internal static unsafe class ProcessTuning
     /// <summary>To be called first: threads that exist already keep the arenas they have.</summary>
     public static void Apply()
     {
-        // RocksDB takes some 16 MiB of memory for what is written, block by block, and lets go of all of it when that is on the disk. By
-        // default its blocks would go back to the system each time and come again as empty pages, each of which costs a fault; and each
-        // thread that writes would have an arena, and leave holes, of its own.
+        // RocksDB allocates about 16 MiB for writes, block by block, and frees it all after a flush. By default those
+        // blocks would be returned to the system each time and come back as fresh pages, each costing a page fault.
+        // Each writing thread would also have its own arena, which fragments memory.
         if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "mallopt", out var found))
         {
             var set = (delegate* unmanaged<int, int, int>)found;
@@ -28,7 +30,8 @@ internal static unsafe class ProcessTuning
         HeapLimit.Apply();
         _ = OpenFiles.Limit;
 
-        // A follower's entries are written to the disk by the thread that received them: one of the pool's waits for the disk then.
+        // One extra thread, because on a follower the pool thread that receives entries also writes them, and waits for
+        // the disk.
         ThreadPool.GetMinThreads(out var workers, out var ports);
         ThreadPool.SetMinThreads(Math.Max(workers, Environment.ProcessorCount + 1), ports);
     }

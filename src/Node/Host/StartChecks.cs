@@ -5,15 +5,19 @@ using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>Whether what a node was told fits what its data folder holds.</summary>
+/// <summary>Checks at startup that a node's options are consistent with its data folder.</summary>
 internal static partial class StartChecks
 {
-    /// <summary>A node that is a member no more, options that name other members, or a rebuild from nobody.</summary>
+    /// <summary>
+    /// Why the membership forbids the start: the node was removed, its state version is too old, the options name other
+    /// members, or there is no node to rebuild from. Null if it may start.
+    /// </summary>
     public static StartFault? MembershipFault(NodeStorage storage, NodeOptions options, DataFolder folder, ILogger log)
     {
         var (committed, newest) = (storage.Committed, storage.Newest.Configuration);
 
-        // A node that still catches up may be at an old removal, after which it was added again. The others tell it.
+        // A node that is still catching up may be at an old removal, after which it was added again. If it really is
+        // removed, the others will report that.
         var hasCaughtUp = storage.RebuildReason is null && !storage.IsNew;
         if (hasCaughtUp && committed.Configuration.Find(options.Node) is null)
         {
@@ -31,8 +35,8 @@ internal static partial class StartChecks
             && !stated.SequenceEqual(options.Members.Select(member => member.Id))
             && !stated.SequenceEqual(newest.Members.Select(member => member.Id)))
         {
-            // After a recovery the others are given up on purpose. Otherwise the list is one of an earlier day: the members have
-            // changed since, and a node that stays down over a line in a unit file is one less of a majority.
+            // After a recovery the other members were dropped on purpose, so the list is an error. Otherwise it is
+            // merely outdated, and a node that stayed down because of a line in a unit file would weaken the majority.
             if (folder.Identity.Epoch > 1 && newest.Members.Length == 1 && storage.RebuildReason is null)
             {
                 return new StartFault(
@@ -41,7 +45,8 @@ internal static partial class StartChecks
                     + "leave --members out, and change the members with 'raftctl member'");
             }
 
-            if (options.Join is null) // Otherwise all nodes are told alike who began the cluster, and whom the others ask.
+            // With --join, all nodes get the same options: the initial members, and the address to join through.
+            if (options.Join is null)
             {
                 LogOtherMembers(log, options.Node, string.Join(", ", stated), newest.ToString());
             }
@@ -52,7 +57,9 @@ internal static partial class StartChecks
             : null;
     }
 
-    /// <summary>Addresses that were not stated are those the members know, or the folder.</summary>
+    /// <summary>
+    /// Fills in the addresses that were not specified, from the membership or else from the folder's identity.
+    /// </summary>
     public static NodeOptions AddressesIn(NodeOptions options, ClusterConfiguration newest, NodeIdentity identity)
     {
         var known = newest.Find(options.Node)?.Member;
@@ -70,7 +77,10 @@ internal static partial class StartChecks
         return options with { Http = options.Security.AddressOf(http), Peer = peer };
     }
 
-    /// <summary>What the members know this node by may be a name, which says nothing of where to listen.</summary>
+    /// <summary>
+    /// Checks that the node has an address to listen on. Its advertised address may be a host name, which does not give
+    /// one.
+    /// </summary>
     public static StartFault? ListenFault(NodeOptions options) =>
         Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } nowhere
             ? new StartFault(ExitCode.Usage, nowhere)

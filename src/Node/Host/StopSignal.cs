@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>Hears the signals that ask a process to stop. A second one asks it to hurry.</summary>
+/// <summary>
+/// Handles the signals that stop the process. The first requests a graceful stop, and a second one cuts it short.
+/// </summary>
 internal sealed class StopSignal : IDisposable
 {
     private readonly TaskCompletionSource _requested = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -10,21 +12,21 @@ internal sealed class StopSignal : IDisposable
     private readonly CancellationTokenSource _hurry = new();
     private readonly PosixSignalRegistration[] _signals;
 
-    /// <summary>Begins to listen.</summary>
+    /// <summary>Registers the signal handlers.</summary>
     public StopSignal() =>
         _signals = [.. new[] { PosixSignal.SIGTERM, PosixSignal.SIGINT, PosixSignal.SIGQUIT }
             .Select(signal => PosixSignalRegistration.Create(signal, Hear))];
 
-    /// <summary>Ends when the process is asked to stop.</summary>
+    /// <summary>Completes when a stop is requested.</summary>
     public Task Requested => _requested.Task;
 
     /// <summary>Cancelled when a stop is requested.</summary>
     public CancellationToken Token => _stopping.Token;
 
-    /// <summary>Cancelled when it is asked again.</summary>
+    /// <summary>Cancelled by a signal that arrives after a stop was requested.</summary>
     public CancellationToken Hurry => _hurry.Token;
 
-    /// <summary>Asks the process to stop; asking so again changes nothing.</summary>
+    /// <summary>Requests a stop. Calling it again has no effect.</summary>
     public void Request()
     {
         _ = _stopping.CancelAsync();

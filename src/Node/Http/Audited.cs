@@ -11,12 +11,12 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// What administrators ask for, written to the audit log before it is begun and when it is over. A request that goes on to
-/// another node is written on both.
+/// Wraps the handlers of administrators' requests, so that each request is written to the audit log before it starts
+/// and again when it ends. A forwarded request is logged on both nodes.
 /// </summary>
 internal static partial class Audited
 {
-    /// <summary>A longer body is not shown: only its length is.</summary>
+    /// <summary>Of a longer body, only the length is logged.</summary>
     private const int LongestShown = 16 << 10;
 
     /// <summary>The parameter of a backup.</summary>
@@ -24,10 +24,10 @@ internal static partial class Audited
 
     private static readonly ConcurrentDictionary<Handler, string> _names = new();
 
-    /// <summary>An answer that is written to the audit log.</summary>
-    /// <param name="action">What it is called there.</param>
-    /// <param name="answer">Answers the request.</param>
-    /// <param name="show">Writes a body that may hold secrets; null to write it as it is.</param>
+    /// <summary>Returns a handler that logs the request around another handler.</summary>
+    /// <param name="action">The action's name in the log.</param>
+    /// <param name="answer">The handler to wrap.</param>
+    /// <param name="show">Writes a body that may contain secrets; null to log the body unchanged.</param>
     public static Handler As(string action, Handler answer, Action<Utf8JsonWriter, JsonElement>? show = null)
     {
         Handler audited = call =>
@@ -36,12 +36,12 @@ internal static partial class Audited
         return audited;
     }
 
-    /// <summary>What an answer is called in the audit log; null when it is not written there.</summary>
+    /// <summary>A handler's name in the audit log; null when it is not audited.</summary>
     public static string? NameOf(Handler answer) => _names.GetValueOrDefault(answer);
 
     /// <summary>
-    /// Refuses who may not ask for an action, and writes that down: a token that was stolen shows there first. So many at once, and then one
-    /// now and then, so that nobody can push other lines out of the log.
+    /// Rejects an unauthorized request and logs it, because a stolen token shows there first. These lines are
+    /// rate-limited, so that they can't push others out of the log.
     /// </summary>
     public static async ValueTask RefuseAsync(Call call, string name, Problem problem)
     {
@@ -64,7 +64,7 @@ internal static partial class Audited
             }
             catch (Exception failed) when (AuditLog.IsFailure(failed))
             {
-                // Nothing is done, whether it is written or not.
+                // The request is rejected whether or not the line was written.
                 LogRefused(call.Api.Log, name, audit.Path, OneLine.Of(failed));
             }
         }
@@ -117,7 +117,9 @@ internal static partial class Audited
         });
     }
 
-    /// <summary>It is done, or not, and can't be taken back: that this can't be written is all that is left to say.</summary>
+    /// <summary>
+    /// Logs the outcome. The action can't be undone, so a failure to log it is only reported in the node's log.
+    /// </summary>
     private static async ValueTask EndAsync(Call call, AuditLog audit, AuditEntry entry, string outcome, Action<Utf8JsonWriter> more)
     {
         try
@@ -151,7 +153,7 @@ internal static partial class Audited
         };
     }
 
-    /// <summary>What the other node's refusal says.</summary>
+    /// <summary>Reads the outcome and the code from another node's error response.</summary>
     private static (string Outcome, string? Problem) OutcomeOf(ReadOnlySpan<byte> problem)
     {
         var reader = new Utf8JsonReader(problem);
@@ -182,7 +184,9 @@ internal static partial class Audited
             ? text.GetString()
             : null;
 
-    /// <summary>A copy of the body, which stays for the handler; null for none, or one that is longer than any handler takes.</summary>
+    /// <summary>
+    /// Copies the body without consuming it. Returns null if there is none, or it is longer than any handler accepts.
+    /// </summary>
     private static async ValueTask<byte[]?> PeekAsync(Call call)
     {
         if (!call.IsWrite || HttpMethods.IsDelete(call.Method))
@@ -201,7 +205,7 @@ internal static partial class Audited
         return body;
     }
 
-    /// <summary>Writes who asks, as members of an object.</summary>
+    /// <summary>Writes the JSON members that identify the caller.</summary>
     public static void WriteAsker(Utf8JsonWriter json, Call call)
     {
         var connection = call.Request.HttpContext.Connection;
@@ -222,7 +226,7 @@ internal static partial class Audited
 
         if (call.Request.Headers[HeaderNames.ForwardedBy] is { Count: > 0 } other)
         {
-            // Everybody can state the header; a node shows the nodes' token besides.
+            // Any client can send the header; a real node also presents the nodes' token.
             json.WriteString(call.Api.Options.Security.IsOfNode(call.Request) ? "forwardedBy" : "saysForwardedBy", other.ToString());
         }
     }
@@ -255,7 +259,7 @@ internal static partial class Audited
         }
     }
 
-    /// <summary>The body, if it can be shown: what is no sound JSON its handler refuses.</summary>
+    /// <summary>Parses the body; null if it is not strict JSON, which its handler will reject.</summary>
     private static JsonDocument? Parse(byte[] body) =>
         StrictJson.Check(body) is null ? JsonDocument.Parse(body, StrictJson.Options) : null;
 

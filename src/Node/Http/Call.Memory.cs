@@ -8,11 +8,13 @@ internal sealed partial class Call
 {
     private Reservation? _response;
 
-    /// <summary>How much of the room for answers it holds.</summary>
+    /// <summary>The response length that it has reserved in the memory budget for responses.</summary>
     public long RoomOfAnswer { get; private set; }
 
-    /// <summary>Takes room for an answer before it is written.</summary>
-    /// <returns>The refusal of a read for which there is none; null when the answer may be written.</returns>
+    /// <summary>Reserves memory for a response before it is written.</summary>
+    /// <returns>
+    /// The error for a read whose response does not fit into the budget; null when the response may be written.
+    /// </returns>
     public Problem? RefuseLongAnswer(long length)
     {
         if (length <= Math.Max(RoomOfAnswer, ResponseSlice.Free) || IsHead || Refused is not null)
@@ -25,7 +27,9 @@ internal sealed partial class Call
         return refusal;
     }
 
-    /// <summary>The refusal of a read while an answer of a length has no room; otherwise null.</summary>
+    /// <summary>
+    /// Rejects a read if the budget has no memory for a response of this length. Returns null otherwise.
+    /// </summary>
     public Problem? RefuseWithoutRoom(long length) => MayChange || AdmitsResponse(length)
         ? null
         : new(ProblemCode.Overloaded, "responses that clients have not read yet take all the memory for them")
@@ -34,17 +38,19 @@ internal sealed partial class Call
         };
 
     /// <summary>
-    /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> asks for any long one.
+    /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> means any long response.
     /// </summary>
     public bool AdmitsResponse(long length) =>
         length <= ResponseSlice.Free
         || api.Budgets.Responses.WouldAdmit(
             length == long.MaxValue ? MemoryBudget.Small + 1 : CostOf(length), BudgetOwner);
 
-    /// <summary>One very long response must not keep all others out.</summary>
+    /// <summary>Caps the charge, so that one very long response does not block all others.</summary>
     private long CostOf(long length) => Math.Min(length, api.Budgets.Responses.Maximum / 4);
 
-    /// <summary>Counts bytes that wait for the client. Of an answer in parts, the longest part counts.</summary>
+    /// <summary>
+    /// Reserves memory for bytes that wait for the client. For a response in slices, the longest slice counts.
+    /// </summary>
     public void TakeRoomForAnswer(long length)
     {
         if (length > Math.Max(RoomOfAnswer, ResponseSlice.Free))

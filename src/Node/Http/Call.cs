@@ -13,7 +13,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>One request on its way to one answer.</summary>
+/// <summary>
+/// One HTTP request and its response. Every HTTP handler receives a call: it has the route, the parsed options and
+/// query parameters, and the methods that write the response or an error. It is also the <see cref="RequestContext"/>
+/// that the protocol-independent handlers use.
+/// </summary>
 internal sealed partial class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
 {
     /// <summary>Null until the options are read.</summary>
@@ -25,50 +29,56 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     public override NodeServices Node => api;
 
-    /// <summary>The request as the server has it, for another protocol.</summary>
+    /// <summary>The server's own context, for handlers of other protocols.</summary>
     public HttpContext Http => http;
 
     public HttpRequest Request => http.Request;
 
-    /// <summary>What answers it; null when there is nothing at its path.</summary>
+    /// <summary>The matching route; null when no route has its path.</summary>
     public Route? Route { get; set; }
 
-    /// <summary>Which of the route's verbs it has; -1 for none.</summary>
+    /// <summary>The index of its HTTP method among those of the route; -1 for none.</summary>
     public int Verb { get; set; } = -1;
 
-    /// <summary>The method of an etcd client, and how it ended; null for a request of the HTTP API.</summary>
+    /// <summary>The method that an etcd client called, and its status; null for a request of the HTTP API.</summary>
     public (RpcMethod Method, StatusCode Code)? Etcd { get; set; }
 
     public HttpResponse Response => http.Response;
 
     public override CancellationToken Aborted => http.RequestAborted;
 
-    /// <summary>Ends the connection: what went out is not all.</summary>
+    /// <summary>Closes the connection, to signal that the response is incomplete.</summary>
     public void Abort()
     {
         IsCutOff = true;
         http.Abort();
     }
 
-    /// <summary>Whether no budget pays for it, so that its rejection must not wait for the client.</summary>
+    /// <summary>
+    /// Whether it has no reservation in a budget, so that its rejection must not wait for the client.
+    /// </summary>
     public bool IsOverBudget { get; set; }
 
-    /// <summary>Whether this node ended the connection before the answer was whole.</summary>
+    /// <summary>Whether this node closed the connection before the response was complete.</summary>
     public bool IsCutOff { get; private set; }
 
-    /// <summary>The body of its answer when that was a refusal; otherwise empty.</summary>
+    /// <summary>
+    /// The body of the other node's response, if the request was forwarded and rejected there; otherwise empty.
+    /// </summary>
     public ReadOnlyMemory<byte> ForwardedRefusal { get; set; }
 
-    /// <summary>The path and the query as they came.</summary>
+    /// <summary>The path and the query, as they were received.</summary>
     public RequestTarget Target => target;
 
-    /// <summary>The target as it came, for a request that goes on to another node.</summary>
+    /// <summary>
+    /// The target for forwarding the request: as it was received, plus any parameter that this node added.
+    /// </summary>
     public string RawTarget => (target.Query.Length == 0 ? target.Path : $"{target.Path}?{target.Query}") + Added;
 
-    /// <summary>What this node adds to the target of a request that goes on.</summary>
+    /// <summary>The parameter that this node adds to the target of a forwarded request.</summary>
     private string Added { get; set; } = "";
 
-    /// <summary>Adds a parameter to the target of a request that goes on, for what this node decided.</summary>
+    /// <summary>Adds a query parameter for forwarding, to pass on something that this node decided.</summary>
     public void Add(string name, string value) =>
         Added = $"{(target.Query.Length == 0 ? '?' : '&')}{name}={Uri.EscapeDataString(value)}";
 
@@ -78,9 +88,9 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>The part of the path that is a row's key, still percent-encoded; empty when none is.</summary>
     public ReadOnlySpan<char> KeyText => target.Path.AsSpan(_keyStart);
 
-    /// <summary>Notes what the path names.</summary>
+    /// <summary>Records the table and the key that the path names.</summary>
     /// <param name="table">The part that names a table.</param>
-    /// <param name="keyStart">Where a row's key begins.</param>
+    /// <param name="keyStart">The offset in the path at which a row's key starts.</param>
     public void Name(string table, int keyStart) => (TableText, _keyStart) = (table, keyStart);
 
     /// <summary>Whether it opens a WebSocket, which is a GET although HTTP/2 calls it CONNECT.</summary>
@@ -88,11 +98,14 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     public string Method => IsSocket ? HttpMethods.Get : http.Request.Method;
 
-    /// <summary>Whether it is about rows, and counts as the node's load.</summary>
+    /// <summary>Whether it reads or writes rows, and so counts in the node's load.</summary>
     public bool IsOfRows { get; set; }
 
-    /// <summary>Counts it, now that it is answered, unless another node passed it on: there it is counted.</summary>
-    /// <param name="took">How long that took.</param>
+    /// <summary>
+    /// Adds the finished request to the load statistics. A forwarded request is counted only on the node that forwarded
+    /// it.
+    /// </summary>
+    /// <param name="took">How long the request took.</param>
     public void NoteLoad(TimeSpan took)
     {
         if (Etcd is ({ IsOfRows: true } method, var code) && !Request.Headers.ContainsKey(HeaderNames.ForwardedBy))
@@ -108,10 +121,10 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     public bool IsHead => HttpMethods.IsHead(Method);
 
-    /// <summary>Whether the request is to change something.</summary>
+    /// <summary>Whether its HTTP method may change something.</summary>
     public bool IsWrite => !HttpMethods.IsGet(Method) && !IsHead;
 
-    /// <summary>Whether it was found to change nothing, though its verb may.</summary>
+    /// <summary>Whether it turned out to change nothing, although its HTTP method may.</summary>
     public bool OnlyReads { get; set; }
 
     public override bool MayChange => IsWrite && !OnlyReads;
@@ -124,7 +137,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     public override Hash128 HashOf(ReadOnlySpan<byte> body) => Options.From?.Hash ?? RequestHash.Of(this, body);
 
-    /// <summary>Whether the options were read: not when they, or the path, were refused.</summary>
+    /// <summary>Whether the options were read. They are not if they or the path were rejected.</summary>
     public bool HasOptions => _options is not null;
 
     public override RequestOptions Options =>
@@ -132,8 +145,8 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     public ref readonly QueryParameters Query => ref _query;
 
-    /// <summary>Reads what the request asks of the cluster.</summary>
-    /// <returns>What is wrong; null when nothing is.</returns>
+    /// <summary>Parses the request's options from its headers and query.</summary>
+    /// <returns>The error; null if the options are valid.</returns>
     public Problem? ReadOptions()
     {
         RequestOptions? options = null;
@@ -146,25 +159,28 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
         if (IsWrite && options.IfNoneMatch is { MatchNothing: true })
         {
-            // Whoever reads may send tags of others' making. A write would be done although it was to be guarded.
+            // A read may send foreign tags, but a write would be applied unconditionally although it was meant to be
+            // guarded.
             return Problem.Malformed(
                 HeaderNames.IfNoneMatch,
                 "If-None-Match names no tag that a row can have, so it would guard nothing: write * without quotes for 'only if there is no row', or a revision in quotes");
         }
 
         _options = options;
-        // What else was stated is taken by and by; the name of a request needs all of it.
+        // Handlers consume the other parameters one by one, so save them now for the request's hash.
         Stated = options.IdempotencyKey is null ? [] : _query.Rest();
         return null;
     }
 
-    /// <summary>The parameters that stand for no header, when the request has an idempotency key.</summary>
+    /// <summary>
+    /// The query parameters that are not options, when the request has an idempotency key. They are part of its hash.
+    /// </summary>
     public (string Name, string Value)[] Stated { get; private set; } = [];
 
-    /// <summary>What it was refused with by this node; null when it was not.</summary>
+    /// <summary>The error with which this node rejected the request; null if it did not.</summary>
     public Problem? Refused { get; private set; }
 
-    /// <summary>Sets the headers that every answer carries.</summary>
+    /// <summary>Sets the headers that every response carries.</summary>
     public void SetHeaders(int status, long revision)
     {
         Response.StatusCode = status;
@@ -175,19 +191,19 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         }
     }
 
-    /// <summary>A sound token on a request that was refused before its options were read.</summary>
+    /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
     private SessionToken SentToken() =>
         SessionToken.TryParse(Request.Headers[HeaderNames.Session].ToString(), out var token)
             && api.SessionHistory.Check(token) is null
                 ? token
                 : default;
 
-    /// <summary>Answers with a refusal (RFC 9457).</summary>
+    /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
     public override ValueTask RefuseAsync(Problem problem)
     {
         if (Response.HasStarted)
         {
-            // What went out can't be taken back: a connection that ends early is the only honest sign left.
+            // Part of the response was sent, so closing the connection is the only way to signal the failure.
             Abort();
             return default;
         }
@@ -222,7 +238,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
         if (problem.TombstoneRevision > 0)
         {
-            // Not an ETag: programs take that for a sign that the row exists.
+            // Not an ETag, because clients take that as a sign that the row exists.
             headers[HeaderNames.Tombstone] = problem.TombstoneRevision.ToString(CultureInfo.InvariantCulture);
         }
 
@@ -238,7 +254,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
         if (problem.Code == ProblemCode.DiskFull)
         {
-            // It clears by itself, but not at once: somebody must make room first.
+            // A longer pause, because an operator must free disk space first.
             headers.RetryAfter = "10";
         }
 
@@ -256,7 +272,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         return EndAsync(body.WrittenSpan);
     }
 
-    /// <summary>Ends the answer with a body of known length.</summary>
+    /// <summary>Ends the response with a body of known length.</summary>
     public ValueTask EndAsync(ReadOnlySpan<byte> body)
     {
         if (RefuseLongAnswer(body.Length) is { } refusal)
@@ -274,7 +290,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         return default;
     }
 
-    /// <summary>Ends the answer with a small JSON object.</summary>
+    /// <summary>Ends the response with a small JSON object that has only ASCII characters.</summary>
     public ValueTask EndJsonAsync(string json)
     {
         Response.ContentType = "application/json";
@@ -282,7 +298,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         return EndAsync(body[..System.Text.Encoding.ASCII.GetBytes(json, body)]);
     }
 
-    /// <summary>Ends the answer with a JSON object that holds text.</summary>
+    /// <summary>Ends the response with a JSON object whose members <paramref name="write"/> writes.</summary>
     public ValueTask EndJsonAsync(Action<Utf8JsonWriter> write, int capacity = 256)
     {
         Response.ContentType = "application/json";
@@ -352,7 +368,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         json.WriteEndObject();
     }
 
-    /// <summary>Writes who leads: an object with its id and address, or null.</summary>
+    /// <summary>Writes the leader: an object with its id and address, or null.</summary>
     public static void WriteLeader(Utf8JsonWriter json, Member? leader)
     {
         if (leader is null)

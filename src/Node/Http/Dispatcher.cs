@@ -10,21 +10,25 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// The end of the server's pipeline: one request in, one answer out. It stands where routing, model binding and
-/// result objects would, which cost more than a small write does.
+/// The entry point of every HTTP request. It creates the <see cref="Call"/>, runs the checks that apply to all
+/// requests, passes the call to <see cref="Routes"/>, records metrics and traces, and turns exceptions into responses.
+/// It replaces ASP.NET Core's routing, model binding and result objects, which cost more than a small write does.
 /// </summary>
 internal sealed partial class Dispatcher(HttpServices api)
 {
-    /// <summary>The server has no type of exception for it.</summary>
+    /// <summary>Kestrel has no exception type for this, so it is recognized by its message.</summary>
     private const string StreamWasReset = "The client reset the request stream.";
 
-    /// <summary>The longest address: room for two keys of full length and a page token, each byte percent-encoded.</summary>
+    /// <summary>
+    /// The maximum length of a URL: enough for two keys of full length and a page token, with every byte
+    /// percent-encoded.
+    /// </summary>
     public const int LongestAddress = 16 << 10;
 
     private readonly bool _isLogged = api.Log.IsEnabled(LogLevel.Critical);
     private readonly RouteMeters _meters = new(api.Diagnosis.Metrics, Routes.With(api.Features).Count());
 
-    /// <summary>Answers a request.</summary>
+    /// <summary>Handles a request.</summary>
     public Task InvokeAsync(HttpContext http, bool lacksSlot)
     {
         _meters.Begin();
@@ -44,7 +48,7 @@ internal sealed partial class Dispatcher(HttpServices api)
         if (!answer.IsCompletedSuccessfully || call.RoomOfAnswer > 0)
         {
             var answered = AwaitAsync(call, answer, span, begun);
-            // The connection's next request is no part of it.
+            // The connection's next request must not become part of this span.
             Activity.Current = null;
             return answered;
         }
@@ -58,11 +62,11 @@ internal sealed partial class Dispatcher(HttpServices api)
         api.Origins?.Admit(call.Http);
         call.IsSocket = api.WebSockets.Recognize(call);
 
-        // A rejection can keep its connection busy, too.
+        // Reserve a slot first, because even a rejection can keep its connection busy.
         var overloaded = lacksSlot ? OpenRequests.ReserveSlot(call) : null;
         call.IsOverBudget = overloaded is not null;
 
-        // Before all else, for whatever is asked and however it is spoken.
+        // These checks come first, for every path and protocol.
         if ((api.Browsers?.Refuse(call.Request) ?? CheckLength(call.Target) ?? overloaded) is { } refusal)
         {
             return call.RefuseAsync(refusal);
@@ -88,7 +92,7 @@ internal sealed partial class Dispatcher(HttpServices api)
             await answer;
             if (call.RoomOfAnswer > 0 && !call.IsCutOff)
             {
-                // The answer keeps its room until the client has taken it.
+                // The response's memory stays reserved until the client has read it.
                 _ = await SlicedAnswer.FlushAsync(call, holdsRoom: true);
             }
 
@@ -126,7 +130,7 @@ internal sealed partial class Dispatcher(HttpServices api)
                 FailStop.Now(ExitCode.Internal, broken.Message);
                 return;
             case StorageException failed:
-                // What is on disk is unknown from here on: nothing more may be served.
+                // The state on disk is unknown from here on, so nothing more may be served.
                 api.Consensus.Fail(failed);
                 return;
             case BadHttpRequestException bad:
@@ -134,10 +138,10 @@ internal sealed partial class Dispatcher(HttpServices api)
                 await call.RefuseAsync(Refusal(bad));
                 return;
             case OperationCanceledException or ConnectionResetException or IOException when call.Aborted.IsCancellationRequested:
-            // The server cancels the request only some time after it has told the reader of its body.
+            // Kestrel fails the read of the body some time before it cancels the request.
             case ConnectionResetException or IOException { Message: StreamWasReset }:
             case { InnerException: ConnectionAbortedException or ConnectionResetException }:
-                // The client left; there is nobody to answer.
+                // The client has disconnected, so no response is sent.
                 CloseAfterResponse(call);
                 call.Abort();
                 return;
@@ -151,7 +155,9 @@ internal sealed partial class Dispatcher(HttpServices api)
         }
     }
 
-    /// <summary>Otherwise the server looks for another request in the rest of the broken body.</summary>
+    /// <summary>
+    /// Closes the connection, or the server would parse the rest of the broken body as another request.
+    /// </summary>
     private static void CloseAfterResponse(Call call)
     {
         if (!HttpProtocol.IsHttp2(call.Request.Protocol))
@@ -160,7 +166,7 @@ internal sealed partial class Dispatcher(HttpServices api)
         }
     }
 
-    /// <summary>The server noticed it while the body came, so nothing was done yet.</summary>
+    /// <summary>The error for a body that Kestrel rejected while receiving it. Nothing was changed yet.</summary>
     private static Problem Refusal(BadHttpRequestException bad) => bad.StatusCode switch
     {
         StatusCodes.Status413PayloadTooLarge => new Problem(ProblemCode.TooLarge, bad.Message, "body"),

@@ -4,7 +4,7 @@ using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>The parts of a node, with those that only HTTP needs.</summary>
+/// <summary>The services of a node, plus those that only HTTP needs.</summary>
 internal sealed class HttpServices : NodeServices
 {
     public required AnswerHeaders Headers { get; init; }
@@ -15,14 +15,14 @@ internal sealed class HttpServices : NodeServices
     public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets);
 
     /// <summary>
-    /// How long a client may keep memory that others lack, without the time for its response's length.
+    /// How long a client may hold memory that others lack, not counting the extra time that a long response gets.
     /// </summary>
     public TimeSpan LongestStall { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Keeps other sites' pages away; null when whoever has no token is kept away.</summary>
+    /// <summary>Blocks other sites' web pages; null when tokens already do that.</summary>
     public BrowserGuard? Browsers { get; init; }
 
-    /// <summary>The other sites whose pages are let in; null for none.</summary>
+    /// <summary>The other origins whose pages are allowed; null for none.</summary>
     public AllowedOrigins? Origins { get; init; }
 
     /// <summary>The features of this node, in the order in which they start.</summary>

@@ -4,20 +4,22 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Another protocol on the port of the HTTP API. It is offered the requests that no route takes.</summary>
+/// <summary>Another protocol on the port of the HTTP API. It is offered the requests that match no route.</summary>
 internal interface IOtherProtocol
 {
-    /// <summary>Whether a request is of this protocol.</summary>
+    /// <summary>Whether a request belongs to this protocol.</summary>
     bool Takes(HttpRequest request, string path);
 
-    /// <summary>Answers a request that it takes.</summary>
+    /// <summary>Handles a request that belongs to this protocol.</summary>
     ValueTask AnswerAsync(Call call, string path);
 
-    /// <summary>Tells a refusal in its own way, if the client would not understand that of the HTTP API.</summary>
+    /// <summary>
+    /// Sends an error in this protocol's format, if the client would not understand that of the HTTP API.
+    /// </summary>
     /// <returns>Whether it did.</returns>
     bool TryRefuse(HttpContext http, Problem problem);
 
-    /// <summary>By what its client says who it is.</summary>
+    /// <summary>The credentials in a request of this protocol.</summary>
     Credentials CredentialsOf(HttpRequest request, NodeSecurity security);
 
     /// <summary>Records a finished call in the protocol's own metrics, instead of those of HTTP.</summary>

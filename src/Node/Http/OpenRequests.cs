@@ -6,16 +6,18 @@ using RaftCluster.Node.Http.Access;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Charges open requests to the budgets, in either protocol. Those that stay open have a pool of their own, so that
-/// they can't keep short ones out.
+/// Charges the budgets for open requests, in either protocol. Long-lived requests have their own pool, so that they
+/// can't block short ones.
 /// </summary>
 internal static class OpenRequests
 {
-    /// <summary>A request of any route counts as one that stays open if it may wait for longer than this.</summary>
+    /// <summary>A request of any route counts as long-lived if it may wait for longer than this.</summary>
     public static readonly TimeSpan LongWait = TimeSpan.FromMinutes(1);
 
-    /// <summary>Reserves for a request that its connection's slots do not cover, before it is authenticated.</summary>
-    /// <returns>The rejection; null when it may go on.</returns>
+    /// <summary>
+    /// Reserves a slot for a request that its connection's slots do not cover, before it is authenticated.
+    /// </summary>
+    /// <returns>The error; null if the request may continue.</returns>
     public static Problem? ReserveSlot(Call call)
     {
         var budgets = call.Api.Budgets;
@@ -35,8 +37,8 @@ internal static class OpenRequests
         return null;
     }
 
-    /// <summary>Reserves for a request that stays open, until it ends.</summary>
-    /// <returns>The rejection; null when it may go on.</returns>
+    /// <summary>Reserves memory for a long-lived request, until it ends.</summary>
+    /// <returns>The error; null if the request may continue.</returns>
     public static Problem? ReserveStream(Call call)
     {
         var (budgets, http) = (call.Api.Budgets, call.Http);
@@ -64,8 +66,9 @@ internal static class OpenRequests
     }
 
     /// <summary>
-    /// Without tokens nothing tells callers apart. A probe of health ends at once, and must not fail because strangers
-    /// have used up their common share. Any other read may last: as a WebSocket, or with a response that nobody takes.
+    /// Whether a request counts against its caller's share. Without tokens, callers can't be told apart. A health probe
+    /// ends at once, and must not fail because anonymous clients have used up their common share. Any other read may
+    /// last long: as a WebSocket, or with a response that is never read.
     /// </summary>
     private static bool NeedsShare(Call call, string owner) =>
         call.Api.Authenticator is not null && (owner != MemoryBudget.Anonymous || !IsProbe(call));
@@ -97,7 +100,9 @@ internal static class OpenRequests
         return 2 * characters;
     }
 
-    /// <summary>A token that this node does not know yet counts as none.</summary>
+    /// <summary>
+    /// The budget owner for a request's credentials. A token that this node does not know yet counts as anonymous.
+    /// </summary>
     private static string OwnerByCredentials(Call call)
     {
         if (call.Api.Authenticator is not { } authenticator)

@@ -6,13 +6,15 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>What the span of a request is told when the request has its answer.</summary>
+/// <summary>Sets the name and the attributes of a request's span, once the request has its response.</summary>
 internal static class RequestSpan
 {
-    /// <summary>Asked every few seconds by machines: what they ask is told only as part of a trace they began.</summary>
+    /// <summary>
+    /// Machines request these every few seconds, so they are traced only as part of a trace that the caller started.
+    /// </summary>
     private static readonly string[] _probes = ["/livez", "/readyz", "/metrics"];
 
-    /// <summary>Tells it, if anybody wants to know.</summary>
+    /// <summary>Completes the span's attributes, if it is sampled.</summary>
     public static void End(Call call, Activity? span)
     {
         if (span is not { IsAllDataRequested: true })
@@ -29,7 +31,7 @@ internal static class RequestSpan
             return;
         }
 
-        // A verb that nobody knows must not become a name.
+        // An unknown HTTP method must not become a span's name.
         var method = call.Route is { } known && call.Verb >= 0 ? known.Verbs[call.Verb].Verb : null;
         span.DisplayName = route is null ? method ?? "HTTP" : $"{method ?? "HTTP"} {route}";
         _ = span
@@ -54,7 +56,9 @@ internal static class RequestSpan
         TellAnswer(span, call);
     }
 
-    /// <summary>Of an etcd client: its method is the name, whether it came by gRPC or as JSON.</summary>
+    /// <summary>
+    /// For an etcd client, the span is named after the method, whether the call came by gRPC or as JSON.
+    /// </summary>
     private static void TellEtcd(Activity span, Call call, RpcMethod method, StatusCode code)
     {
         var slash = method.Name.IndexOf('/', StringComparison.Ordinal);

@@ -4,36 +4,44 @@ using RaftCluster.Node.Http.Leaderless;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Answers one request.</summary>
+/// <summary>Handles one request.</summary>
 internal delegate ValueTask Handler(Call call);
 
-/// <summary>One path of the API and its verbs.</summary>
+/// <summary>
+/// One path of the HTTP API, with its handlers and the rights that they need. It selects the handler by the HTTP
+/// method, authenticates and authorizes the caller, parses the options, and then runs the handler.
+/// </summary>
 /// <param name="Path">The path, as OpenAPI writes it.</param>
 /// <param name="Verbs">Its verbs; a GET comes first.</param>
 internal sealed record Route(string Path, params RouteVerb[] Verbs)
 {
-    /// <summary>The most verbs that a route has.</summary>
+    /// <summary>The maximum number of verbs of a route.</summary>
     public const int MostVerbs = 6;
 
-    /// <summary>Its verbs, with a HEAD behind a GET that has one.</summary>
+    /// <summary>Its verbs, with HEAD added after a GET that supports it.</summary>
     public RouteVerb[] Verbs { get; } = Verbs is [{ HasHead: true } get, .. var rest] ? [get, get with { Verb = "HEAD" }, .. rest] : Verbs;
 
-    /// <summary>Whether it is about rows: such requests are the node's load.</summary>
+    /// <summary>Whether it reads or writes rows. Such requests count in the node's load.</summary>
     public bool IsOfRows { get; init; }
 
-    /// <summary>What a token must be good for to read here, where tokens are asked for.</summary>
+    /// <summary>The right that GET and HEAD need, if the node requires tokens.</summary>
     public Right ToRead { get; init; } = Right.Admin;
 
-    /// <summary>What a token must be good for to do anything else here.</summary>
+    /// <summary>The right that all other methods need.</summary>
     public Right ToWrite { get; init; } = Right.Admin;
 
-    /// <summary>Whether a request stays within the rows that its token is limited to; null where such tokens are of no use.</summary>
+    /// <summary>
+    /// Checks that a request stays within a limited token's scopes. If null, limited tokens are rejected for anything
+    /// beyond monitoring.
+    /// </summary>
     public Func<Call, Caller, Problem?>? Limit { get; init; }
 
-    /// <summary>The rights of another site's token in a request; null where it has none.</summary>
+    /// <summary>
+    /// Returns the effective caller for another site's token; null if such tokens have no access here.
+    /// </summary>
     public Func<Call, Caller, Caller?>? ForSites { get; init; }
 
-    /// <summary>Whether what is here may be of a table without a leader, of whose copies a request asks more.</summary>
+    /// <summary>Whether it may address a table without a leader, and so accepts the options for replicas.</summary>
     public bool IsOfCopies { get; init; }
 
     /// <summary>Whether its responses have no end, as feeds and sockets. Their duration is not measured.</summary>
@@ -41,10 +49,10 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     private static int _made;
 
-    /// <summary>Its number among all routes, from 0 on.</summary>
+    /// <summary>Its index among all routes.</summary>
     public int Number { get; } = Interlocked.Increment(ref _made) - 1;
 
-    /// <summary>Answers a request to this path.</summary>
+    /// <summary>Handles a request to this path.</summary>
     public ValueTask AnswerAsync(Call call)
     {
         call.Route = this;
@@ -81,24 +89,38 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     private ValueTask AdmitAsync(Call call, Caller caller, Right right)
     {
         caller = call.IsWrite ? caller : caller.AsReader();
-        call.Caller = caller = (caller.Right == Right.Site ? ForSites?.Invoke(call, caller) : null) ?? caller;
+        if (caller.Right == Right.Site)
+        {
+            caller = ForSites?.Invoke(call, caller) ?? caller;
+        }
+
+        call.Caller = caller;
         return Refusal(call, caller, right) is { } problem ? RefuseAsync(call, problem) : ServeAsync(call);
     }
 
     private ValueTask RefuseAsync(Call call, Problem problem) =>
         Audited.NameOf(Verbs[call.Verb].Answer) is { } action ? Audited.RefuseAsync(call, action, problem) : call.RefuseAsync(problem);
 
-    /// <summary>Whether a request that is served for long would still be let in: its token may have been revoked.</summary>
+    /// <summary>Whether a long-running request is still authorized, because its token may have been revoked.</summary>
     public bool StillAdmits(Call call) =>
         call.Caller is null
         || (call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
-            // An administrator's feed shows the tokens.
+            // An administrator's feed includes the tokens, so it needs that right throughout.
             && (call.Caller.Right < Right.Admin || caller.Right == Right.Admin)
             && Refusal(call, call.IsWrite ? caller : caller.AsReader(), call.IsWrite ? ToWrite : ToRead) is null);
 
     private Problem? Refusal(Call call, Caller caller, Right right) =>
-        caller.Require(right)
-        ?? (!caller.IsLimited || right <= Right.Monitor ? null : Limit is null ? caller.Beyond($"{call.Method} {Path}") : Limit(call, caller));
+        caller.Require(right) ?? CheckLimits(call, caller, right);
+
+    private Problem? CheckLimits(Call call, Caller caller, Right right)
+    {
+        if (!caller.IsLimited || right <= Right.Monitor)
+        {
+            return null;
+        }
+
+        return Limit is null ? caller.Beyond($"{call.Method} {Path}") : Limit(call, caller);
+    }
 
     private ValueTask ServeAsync(Call call) =>
         (call.ReadOptions() ?? (IsOfCopies ? null : ServedBy.Refuse(call)) ?? Reserve(call)) is { } problem

@@ -2,21 +2,23 @@ using RaftCluster.Node.Metrics;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Finds the meter of a request without a look-up: each route and method has its place in an array.</summary>
+/// <summary>
+/// Records the metrics of each request. Each route and method has a slot in an array, so no lookup by name is needed.
+/// </summary>
 internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
 {
-    /// <summary>As what a request counts whose client left before there was an answer.</summary>
+    /// <summary>The status that is recorded for a request whose client disconnected before the response.</summary>
     private const int ClientLeft = 499;
 
-    /// <summary>A path that is none, or a method that its path does not know: whatever clients make up must not become a label.</summary>
+    /// <summary>The label for an unknown path or method, so that clients can't create labels.</summary>
     private const string Other = "other";
 
     private readonly HttpMeters.Meter?[] _meters = new HttpMeters.Meter?[(routeCount + 1) * (Route.MostVerbs + 1)];
 
-    /// <summary>A request has come.</summary>
+    /// <summary>Records the start of a request.</summary>
     public void Begin() => metrics.Http.Begin();
 
-    /// <summary>A request was answered, or its client left.</summary>
+    /// <summary>Records the end of a request: it got its response, or its client disconnected.</summary>
     public void End(Call call, TimeSpan took)
     {
         metrics.Http.End();

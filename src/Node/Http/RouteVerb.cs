@@ -2,11 +2,13 @@ using RaftCluster.Node.Http.OpenApi;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>One verb of a route.</summary>
+/// <summary>One HTTP method of a route, with its handler and its description.</summary>
 /// <param name="Verb">The HTTP method.</param>
 /// <param name="Answer">Its handler.</param>
-/// <param name="Describe">Makes its description. Only the OpenAPI document calls it, so a start does not pay for it.</param>
-/// <param name="HasHead">Whether the same handler answers HEAD.</param>
+/// <param name="Describe">
+/// Builds its description. Only the OpenAPI document calls it, so it costs nothing at startup.
+/// </param>
+/// <param name="HasHead">Whether the same handler serves HEAD.</param>
 internal sealed record RouteVerb(string Verb, Handler Answer, Func<EndpointSpec> Describe, bool HasHead = false)
 {
     public bool IsHead => Verb == "HEAD";

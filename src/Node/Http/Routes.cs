@@ -122,7 +122,7 @@ internal static class Routes
         Patch(Audited.As("member.change", ChangeMembers.AlterAsync), MemberSpec.Alter),
         Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove));
 
-    /// <summary>The change feed: its answers have no end.</summary>
+    /// <summary>The change feed: its responses have no end.</summary>
     public static Route Changes { get; } = new("/v1/changes", Open(Get(ReadChanges.AnswerAsync, FeedSpec.Follow)))
     { ToRead = Permissions.Read, Limit = EarlyRefusal.OfFeed, IsEndless = true };
 
@@ -192,7 +192,7 @@ internal static class Routes
             .. _fixed, _lease, _lock, _token, _site, _siteChanges, _siteCompare, _member,
             .. features.SelectMany(feature => feature.Routes), _problem, _console];
 
-    /// <summary>Answers a request.</summary>
+    /// <summary>Finds a request's route and passes the request to it.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var path = call.Target.Path;
@@ -276,18 +276,18 @@ internal static class Routes
             new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path"));
     }
 
-    /// <summary>The member that a path names. A name has no letter that would have to be encoded; any other text names nobody.</summary>
+    /// <summary>The member that a path names. It is not decoded, because a valid name needs no escapes.</summary>
     public static string MemberOf(Call call) => call.Target.Path[MemberRoot.Length..];
 
     /// <summary>The row's key: the percent-decoded tail of the path.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? ReadKey(Call call, out byte[] key)
     {
         key = PercentEncoding.Decode(call.KeyText)!;
         return Keys.Check("key", key, mayBeEmpty: false, call.TableText);
     }
 
-    /// <summary>The route of a path that names a table; null when there is nothing at it.</summary>
+    /// <summary>Finds the route of a path that names a table; null when there is none.</summary>
     private static Route? OfTable(Call call, string path)
     {
         var end = path.IndexOf('/', TableRoot.Length);

@@ -4,19 +4,23 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>An operator has let a table go on without a node's disk. That disk must give it no rows unasked.</summary>
+/// <summary>
+/// Records that an operator has let a table without a leader continue without a node's disk (<c>--accept-loss</c>). If
+/// that disk returns, its rows must not be merged into the table automatically. <see cref="Gossip"/> spreads these
+/// records to all nodes.
+/// </summary>
 /// <param name="Id">A random number.</param>
-/// <param name="Table">The revision that made the table.</param>
-/// <param name="Node">The node.</param>
-/// <param name="Successor">The disk with which the node answered at that time, which is not given up; else 0.</param>
-/// <param name="Layout">The version of the layout that goes on without it; 0 for a table of all voters.</param>
+/// <param name="Table">The table's id: the revision that created it.</param>
+/// <param name="Node">The node whose disk is abandoned.</param>
+/// <param name="Successor">The disk that the node had at that time, which is not abandoned; 0 for none.</param>
+/// <param name="Layout">The version of the first layout without the disk; 0 for a table that all voters store.</param>
 internal readonly record struct AcceptedLoss(long Id, long Table, string Node, ulong Successor, long Layout)
 {
-    /// <summary>Makes one.</summary>
+    /// <summary>Creates one with a new id.</summary>
     public static AcceptedLoss Of(CopyMachine machine, long table, string node, ulong successor = 0, long layout = 0) =>
         new(machine.NextId(), table, node, successor, layout);
 
-    /// <summary>All of two lists, by id; the first list itself if the second adds nothing.</summary>
+    /// <summary>The union of two lists, ordered by id; the first list itself if the second adds nothing.</summary>
     public static ImmutableArray<AcceptedLoss> Join(
         ImmutableArray<AcceptedLoss> one, ImmutableArray<AcceptedLoss> other) =>
         other.IsEmpty || other.All(one.Contains) ? one : [.. one.Union(other).OrderBy(loss => loss.Id)];

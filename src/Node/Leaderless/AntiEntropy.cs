@@ -5,37 +5,48 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Compares this node's copy with the other holders', by partition: after a start, after a change of the holders,
-/// when hints overflow, and once a period.
-/// The comparisons that ended under the present members decide how the copy stands.
+/// Schedules anti-entropy: comparisons of this node's replica with the other replicas, partition by partition, which
+/// repair their differences. A comparison is due after a start, after the partition's owners change, when hints
+/// overflow, and periodically. The comparisons that finished under the current members also determine this replica's
+/// <see cref="Completeness"/>.
 /// </summary>
 internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
 {
-    /// <summary>How long it waits before it offers rows again to a copy that refused them.</summary>
+    /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
     private static readonly TimeSpan _again = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentDictionary<(string Node, long Partition), Pass> _passes = new();
     private readonly ConcurrentDictionary<string, long> _demanded = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, long> _met = new(StringComparer.Ordinal);
 
-    /// <summary>Has a node compared with anew.</summary>
+    /// <summary>Makes all comparisons with a node due again.</summary>
     public void Demand(string node) => _demanded[node] = parts.Time.GetTimestamp();
 
-    /// <summary>How long ago a comparison with a node last ended, of the table for which that is longest; else how long this node has tried.</summary>
+    /// <summary>
+    /// The time since the least recent of the last comparisons with a node finished. If none has, the time since this
+    /// was first queried.
+    /// </summary>
     public TimeSpan AgeOf(string node) => parts.Time.GetElapsedTime(
         _passes.Where(pass => pass.Key.Node == node).Min(pass => (long?)pass.Value.Ended) ?? _met.GetOrAdd(node, parts.Time.GetTimestamp()));
 
-    /// <summary>Whether this copy has all that a majority had when they heard of the present members: so every write that was acknowledged before.</summary>
+    /// <summary>
+    /// Whether this replica has compared itself with a majority under the current members, and so has every write that
+    /// was acknowledged before they changed.
+    /// </summary>
     public bool IsSettled(CopyHolders all) => parts.Tables.OfVoters.All(table =>
         parts.Own.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
         && Count(all, table.Created, pass => pass.Result.Completeness != Completeness.Incomplete) >= all.Majority - (all.Own < 0 ? 0 : 1));
 
-    /// <summary>Whether a majority of the other voters have all that this copy had at a moment.</summary>
+    /// <summary>
+    /// Whether a majority of the other voters have everything that this replica had at the timestamp
+    /// <paramref name="since"/>.
+    /// </summary>
     public bool HasDelivered(CopyHolders all, long since) => parts.Tables.OfVoters.All(table =>
         Count(all, table.Created, pass => pass.Begun >= since && !pass.Result.IsOneWay) > (all.Nodes.Length - 1) / 2);
 
     /// <summary>
-    /// The partitions that this node holds together with another one. Those that move are left to their move.
+    /// The placed partitions that both this node and another one own. Moving partitions are left out: their move copies
+    /// the rows.
     /// </summary>
     public IEnumerable<long> SharedWith(string node)
     {
@@ -45,10 +56,10 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
             && holders.Nodes.IndexOf(node) is >= 0 and var at && holders.Disks[at] == disk);
     }
 
-    /// <summary>Makes the comparisons with a node that are due, until one fails.</summary>
+    /// <summary>Runs the due comparisons with a node, until one fails.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="asVoters">Whether the tables of all voters are compared too.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <param name="asVoters">Whether the tables that all voters store are compared too.</param>
+    /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool asVoters, CancellationToken stop)
     {
         foreach (var partition in parts.Tables.OfVoters.Where(_ => asVoters).Select(table => table.Created).Concat(
@@ -88,7 +99,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         return result;
     }
 
-    /// <summary>Gives the copy of a table the completeness that it has earned.</summary>
+    /// <summary>Updates the completeness of this node's replica of a table from the finished comparisons.</summary>
     public async Task JudgeAsync(long table)
     {
         var copy = parts.Own.Open();
@@ -102,7 +113,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         }
     }
 
-    /// <summary>Has the comparisons of a table count no more, since this copy has lost its rows.</summary>
+    /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
     public void Forget(long table)
     {
         foreach (var pair in _passes.Keys.Where(pair => CopyKey.TableOf(pair.Partition) == table))
@@ -111,7 +122,7 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         }
     }
 
-    /// <summary>Drops what it knows of tables and members that are gone.</summary>
+    /// <summary>Discards the state of dropped tables and former members.</summary>
     public void Prune()
     {
         foreach (var pair in _passes.Keys.Where(pair => parts.Tables.IsGone(CopyKey.TableOf(pair.Partition))
@@ -134,10 +145,10 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
         var complete = Count(all, table, pass => pass.Result.Completeness == Completeness.Complete);
         return completeness switch
         {
-            // Nobody sends writes to a learner.
+            // Learners receive no writes, so they are at best newcomers.
             _ when all.Own < 0 => completeness != Completeness.Incomplete || complete >= all.Majority ? Completeness.Newcomer : completeness,
             Completeness.Newcomer when complete >= all.Majority - 1 => Completeness.Complete,
-            // Whatever this copy acknowledged was on a majority: one of so many others has it.
+            // Every write that this replica acknowledged was on a majority, so one of this many others has it.
             Completeness.Incomplete when complete > all.Nodes.Length - all.Majority => Completeness.Complete,
             _ => completeness,
         };
@@ -160,7 +171,9 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
             node => _passes.TryGetValue((node, table), out var pass) && pass.Step == all.Configuration
                 && pass.Disk == parts.Own.Open().Origin && counts(pass));
 
-    /// <summary>A comparison counts only for the id that this disk had at its beginning.</summary>
+    /// <summary>
+    /// A finished comparison. It counts only as long as this disk has the id that it had at the start.
+    /// </summary>
     private sealed record Pass(long Begun, long Ended, long Step, ulong Disk, Compared Result);
 
     private static partial class Log

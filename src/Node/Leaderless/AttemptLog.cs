@@ -9,7 +9,7 @@ internal enum AttemptTrace : byte
     /// <summary>It may have forgotten them.</summary>
     Unknown = 0,
 
-    /// <summary>None has read the row here within the stated age.</summary>
+    /// <summary>None has read the row here since the time of the first attempt.</summary>
     None = 1,
 
     /// <summary>One has read the row here.</summary>
@@ -17,9 +17,10 @@ internal enum AttemptTrace : byte
 }
 
 /// <summary>
-/// The recent attempts of writes that this replica has seen. An attempt reads the row from a quorum before it writes,
-/// and a repeat announces itself to a quorum. Majorities overlap, so an attempt that arrives after its repeat is
-/// rejected, and a repeat learns whether an earlier attempt can have written. For any thread.
+/// Makes it safe to retry a write to a table without a leader, by remembering the recent attempts that this replica has
+/// seen. An attempt reads the row from a quorum before it writes, and a retry first announces itself to a quorum.
+/// Because majorities overlap, an attempt that arrives after its retry is rejected, and a retry learns whether an
+/// earlier attempt may have written. Thread-safe.
 /// </summary>
 internal sealed class AttemptLog(TimeProvider time)
 {
@@ -33,12 +34,12 @@ internal sealed class AttemptLog(TimeProvider time)
     private Dictionary<ulong, long> _olderReads = [];
     private long _readsSince = time.GetTimestamp();
 
-    /// <summary>It has all reads since this timestamp, and the holders and quorums were the same.</summary>
+    /// <summary>Since this timestamp, all reads are recorded, and the replicas and quorums have not changed.</summary>
     private long _horizon = time.GetTimestamp();
     private bool _hasUnsavedRepeats;
 
-    /// <summary>Notes that an attempt reads a record.</summary>
-    /// <returns>False if a later attempt was announced, so that this one must not go on.</returns>
+    /// <summary>Records that an attempt reads a row.</summary>
+    /// <returns>False if a later attempt was announced, so that this one must not continue.</returns>
     public bool TryRead(WriteAttempt attempt, ReadOnlySpan<byte> record)
     {
         var state = CopyRecord.StateOf(record);
@@ -68,8 +69,10 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>Rejects the attempts before a repeat from now on.</summary>
-    /// <param name="question">The repeat, and the milliseconds since the first attempt as an i64.</param>
+    /// <summary>Records a retry. Its earlier attempts are rejected from now on.</summary>
+    /// <param name="question">
+    /// The encoded retry, followed by the milliseconds since the first attempt as an i64.
+    /// </param>
     /// <returns><c>trace:u8, state:i64</c>, with the state of the row that an earlier attempt has read.</returns>
     public byte[] Announce(ReadOnlySpan<byte> question)
     {
@@ -90,7 +93,10 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>The holders or quorums have changed, so earlier attempts may have read other replicas.</summary>
+    /// <summary>
+    /// Called when the replicas or quorums change: earlier attempts may have read other replicas, so nothing is known
+    /// about them.
+    /// </summary>
     public void MoveHorizon()
     {
         lock (_gate)
@@ -99,7 +105,9 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>The repeats for a note of the folder; null if the last call has returned all of them.</summary>
+    /// <summary>
+    /// Encodes the retries for storing in the folder's metadata; null if nothing has changed since the last call.
+    /// </summary>
     public byte[]? TakeUnsaved()
     {
         lock (_gate)
@@ -114,7 +122,7 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>Takes what <see cref="TakeUnsaved"/> returned in an earlier process.</summary>
+    /// <summary>Loads what <see cref="TakeUnsaved"/> returned in an earlier process.</summary>
     public void Load(ReadOnlySpan<byte> note)
     {
         lock (_gate)

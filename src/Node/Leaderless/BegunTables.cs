@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The tables of which this node may have acknowledged writes, in a file beside the copy's folder. Without it a copy that has lost a table
-/// would look like one that has just heard of it. For any thread.
+/// Lists the tables for which this node may have acknowledged writes, in a file outside the replica's folder. Without
+/// it, a replica that has lost a table could not be told from one that has just learned of the table. Thread-safe.
 /// </summary>
 internal sealed class BegunTables(string data)
 {
@@ -15,7 +15,7 @@ internal sealed class BegunTables(string data)
     private readonly Lock _gate = new();
     private HashSet<string>? _tables;
 
-    /// <summary>Whether the table that a revision made is among them.</summary>
+    /// <summary>Whether a table is listed. Its id is the revision that created it.</summary>
     public bool Has(long table) => Use(tables => tables.Contains(Name(table)));
 
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
@@ -24,7 +24,10 @@ internal sealed class BegunTables(string data)
     /// <summary>Whether <see cref="AddHistory"/> was called for a history.</summary>
     public bool HasHistory(ulong history) => Use(lines => lines.Contains(NameOfHistory(history)));
 
-    /// <summary>Notes that a folder here names a history exactly. Older versions keep the line as it is.</summary>
+    /// <summary>
+    /// Records that a folder here names this history reliably (see <see cref="FolderNote.IsExact"/>). Older versions
+    /// leave the line unchanged.
+    /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
 
     /// <summary>Removes some tables.</summary>

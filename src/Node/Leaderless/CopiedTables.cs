@@ -4,20 +4,29 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>How far reads can trust a node's copy of a table.</summary>
+/// <summary>How far reads can trust a node's replica of a table.</summary>
 internal enum Completeness : byte
 {
-    /// <summary>It may have lost writes that it acknowledged. It takes writes, and no read counts it until the others have filled it.</summary>
+    /// <summary>
+    /// It may have lost writes that it acknowledged. It accepts writes, but counts for no read until the others have
+    /// refilled it.
+    /// </summary>
     Incomplete = 0,
 
-    /// <summary>It has lost nothing, but was sent no writes while it had no vote. It counts in majorities, and can't vouch for a lost disk.</summary>
+    /// <summary>
+    /// It has lost nothing, but received no writes while it had no vote. It counts in majorities, but not as a source
+    /// that makes an incomplete replica complete.
+    /// </summary>
     Newcomer = 1,
 
-    /// <summary>It has all that it acknowledged.</summary>
+    /// <summary>It has every write that it acknowledged.</summary>
     Complete = 2,
 }
 
-/// <summary>The tables that a copy keeps rows of, each by the revision that made it.</summary>
+/// <summary>
+/// The tables that this node's replica stores, with the completeness of each. A table's id is the revision that created
+/// it.
+/// </summary>
 internal sealed record CopiedTables(ImmutableSortedDictionary<long, Completeness> States)
 {
     private const int Length = 8 + 1;
@@ -25,10 +34,13 @@ internal sealed record CopiedTables(ImmutableSortedDictionary<long, Completeness
     /// <summary>No tables.</summary>
     public static CopiedTables None { get; } = new(ImmutableSortedDictionary<long, Completeness>.Empty);
 
-    /// <summary>Whether the copy keeps a table at all.</summary>
+    /// <summary>Whether the replica stores a table at all.</summary>
     public bool Has(long table) => States.ContainsKey(table);
 
-    /// <summary>How far reads can trust a partition. For a placed one the layout decides, by naming the disk.</summary>
+    /// <summary>
+    /// How far reads can trust a partition. A placed partition is always complete here, because its layout names the
+    /// disks that count.
+    /// </summary>
     public Completeness CompletenessOf(long partition)
     {
 #if CHAOS
@@ -41,10 +53,10 @@ internal sealed record CopiedTables(ImmutableSortedDictionary<long, Completeness
         return CopyKey.IsPlaced(partition) ? Completeness.Complete : States.GetValueOrDefault(partition);
     }
 
-    /// <summary>The same, with another state of a table.</summary>
+    /// <summary>Returns a copy in which a table has this completeness.</summary>
     public CopiedTables With(long table, Completeness completeness) => new(States.SetItem(table, completeness));
 
-    /// <summary>The same, without a table.</summary>
+    /// <summary>Returns a copy without a table.</summary>
     public CopiedTables Without(long table) => new(States.Remove(table));
 
     /// <summary>Writes them: <c>(table:i64, completeness:u8) × n</c>.</summary>

@@ -9,12 +9,13 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The rows of all tables without a leader, for one backup. It reads them as a list does, from every copy that answers,
-/// so it needs neither room nor time before its first byte. A restore begins with one copy, and needs no tombstones.
+/// Reads the rows of all tables without a leader for one backup. Like a range read, it merges pages from every replica
+/// that responds, so it needs no disk space and can start sending at once. Tombstones are left out, because a restore
+/// starts from a single replica.
 /// </summary>
 internal sealed class CopyBackup : ICopyRows
 {
-    /// <summary>So many bytes may go into a file also on a low disk.</summary>
+    /// <summary>This many bytes may be written to a file even on a low disk.</summary>
     private const long AlwaysRoom = 1 << 20;
 
     private readonly CopyParts _parts;
@@ -23,7 +24,7 @@ internal sealed class CopyBackup : ICopyRows
     private readonly Table[] _tables;
     private readonly bool _isLocal;
 
-    /// <summary>Each voter's answers to a ping for each table.</summary>
+    /// <summary>Each voter's responses to a ping for each table.</summary>
     private readonly Task<CopyAnswer[]?>[] _pings;
 
     private CopyBackup(CopyParts parts, RowPages pages, CopyServer server, Table[] tables, bool isLocal)
@@ -39,14 +40,14 @@ internal sealed class CopyBackup : ICopyRows
     /// <inheritdoc/>
     public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
 
-    /// <summary>Sees that enough copies answer.</summary>
-    /// <param name="parts">This node's copy.</param>
-    /// <param name="pages">Reads pages of the copies.</param>
-    /// <param name="server">Asks any copy.</param>
-    /// <param name="isLocal">Whether fewer copies than a majority will do.</param>
-    /// <param name="stop">Ends the wait.</param>
+    /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
+    /// <param name="parts">The shared services.</param>
+    /// <param name="pages">Reads pages from the replicas.</param>
+    /// <param name="server">Sends requests to any replica.</param>
+    /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
+    /// <param name="stop">Cancels the wait.</param>
     /// <returns>Null when there are no such tables.</returns>
-    /// <exception cref="IOException">Too few copies answer.</exception>
+    /// <exception cref="IOException">Too few replicas respond.</exception>
     public static async Task<ICopyRows?> BeginAsync(
         CopyParts parts, RowPages pages, CopyServer server, bool isLocal, CancellationToken stop)
     {
@@ -73,7 +74,7 @@ internal sealed class CopyBackup : ICopyRows
                 continue;
             }
 
-            // A silent node must not delay the beginning.
+            // Wait only until enough have responded, so that a silent node does not delay the start.
             while (Array.FindAll(backup._pings, ping => !ping.IsCompleted) is { Length: > 0 } open
                 && !backup.IsEnough(backup.Sound(at)))
             {
@@ -90,7 +91,7 @@ internal sealed class CopyBackup : ICopyRows
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
     {
         var answers = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
-        // By the slowest clock, so that a fast one takes no row out of the backup.
+        // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup.
         var now = answers.OfType<CopyAnswer[]>().Select(told => PingReply.Of(told[0]).Time).DefaultIfEmpty().Min();
         var output = new ArrayBufferWriter<byte>();
         foreach (var (at, table) in _tables.Index())
@@ -116,7 +117,7 @@ internal sealed class CopyBackup : ICopyRows
     public async Task<CopiesFile> SaveAsync(CancellationToken stop)
     {
         var path = Path.Combine(_parts.Options.Data, $"{OwnCopy.BackupPrefix}{Guid.NewGuid():n}");
-        // Opening the copy clears such files away.
+        // Opening the replica deletes such files, so it must happen first.
         _parts.Own.Open();
         try
         {
@@ -161,7 +162,7 @@ internal sealed class CopyBackup : ICopyRows
         if (_parts.Gossip.Holders.Own < 0 || pages.Count == 0
             || copy.Tables.CompletenessOf(table.Created) != Completeness.Complete)
         {
-            // A copy that does not count may still be the only one with a row.
+            // A replica that does not count for reads may still be the only one with a row.
             pages.Add(CopyPage.Read(copy, range));
         }
 

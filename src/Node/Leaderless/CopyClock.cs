@@ -2,8 +2,11 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The times of this node's writes: the clock's, but later than what they replace.</summary>
-/// <param name="time">The cluster's clock, which follows no jump of this machine's alone.</param>
+/// <summary>
+/// Assigns timestamps to this node's writes to tables without a leader. A timestamp follows the clock, but is always
+/// later than the versions that the write replaces.
+/// </summary>
+/// <param name="time">The cluster's clock, which ignores a jump of only this machine's clock.</param>
 /// <param name="skew">How far clocks may differ.</param>
 internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
 {
@@ -17,17 +20,20 @@ internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
     /// <summary>How far clocks may differ, in microseconds.</summary>
     public long Skew => _skew;
 
-    /// <summary>Whether no sound clock shows a time yet.</summary>
+    /// <summary>Whether a time is further in the future than clock skew can explain.</summary>
     public bool IsFarAhead(long at) => at - _skew > Now;
 
-    /// <summary>The time of a write.</summary>
-    /// <param name="after">The time of the newest version that it replaces; 0 for none. If that is ahead of the clock, only this row's times are.</param>
+    /// <summary>Returns the timestamp for a new write.</summary>
+    /// <param name="after">
+    /// The time of the newest version that it replaces; 0 for none. If that is ahead of the clock, only this row's
+    /// timestamps run ahead.
+    /// </param>
     public long Next(long after)
     {
         while (true)
         {
             var (last, now) = (Volatile.Read(ref _last), Now);
-            // A clock that was far ahead and is right again leaves no trace in other rows.
+            // If the clock was far ahead and has been corrected, other rows don't inherit the wrong time.
             var next = last - _skew > now ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
             {
@@ -42,14 +48,14 @@ internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
     }
 
     /// <summary>
-    /// A time to live, counted from a stamp. If another clock has pushed the row's stamps ahead, the row still goes in
-    /// time.
+    /// Adjusts a TTL that counts from a stamp, so that the row expires on time even if another clock has pushed its
+    /// stamps into the future.
     /// </summary>
     public long TtlFrom(long stamp, long ttlMs) => ttlMs == 0 ? 0
         : ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var less ? less : 1;
 
     /// <summary>
-    /// Whether a version has expired even if this clock is wrong, so that a write may drop it unread.
+    /// Whether a version has expired even if this clock is wrong, so that a write may discard it without reading it.
     /// </summary>
     /// <param name="expiry">When it expires.</param>
     /// <param name="ownStamp">Its time, if this node stamped it; otherwise 0.</param>

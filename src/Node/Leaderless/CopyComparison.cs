@@ -4,15 +4,18 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The result of comparing a table's copies.</summary>
-/// <param name="Rows">How many rows were compared, tombstones among them.</param>
-/// <param name="Fetched">How many this node lacked, or had older.</param>
-/// <param name="Sent">How many the other lacked, or had older.</param>
-/// <param name="IsWhole">Whether it came to the end: the other may have stopped to answer.</param>
-/// <param name="Completeness">The least completeness of the other copy meanwhile.</param>
+/// <summary>The result of comparing this node's replica with another.</summary>
+/// <param name="Rows">How many rows were compared, including tombstones.</param>
+/// <param name="Fetched">How many were missing or older on this node.</param>
+/// <param name="Sent">How many were missing or older on the other node.</param>
+/// <param name="IsWhole">Whether it reached the end. The other node may have stopped responding.</param>
+/// <param name="Completeness">The lowest completeness that the other replica reported meanwhile.</param>
 internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsWhole, Completeness Completeness)
 {
-    /// <summary>Whether the other copy refused rows, as one does whose disk is low. This node still has all of the other's.</summary>
+    /// <summary>
+    /// Whether the other replica rejected rows, as it does when its disk is low. This node still has all of the other's
+    /// rows.
+    /// </summary>
     public bool IsOneWay { get; init; }
 
     /// <summary>The sum of two results.</summary>
@@ -24,32 +27,37 @@ internal readonly record struct Compared(long Rows, long Fetched, long Sent, boo
 }
 
 /// <summary>
-/// Anti-entropy: compares this node's copy of a partition with another, a page a request, by one hash. Where that
-/// differs, the other tells the hash of each row, and the rows that differ are exchanged. Nothing is stored for this,
-/// so a write pays nothing.
+/// One anti-entropy run: compares this node's replica of a partition with another node's, and repairs both. It sends
+/// one hash for each page of rows. If that differs, the other node returns the hash of each row, and the rows that
+/// differ are exchanged. No hashes are stored, so writes pay nothing for this.
 /// </summary>
-/// <param name="parts">This node's copy, and the way to the other.</param>
+/// <param name="parts">This node's replica, and the connections to the others.</param>
 /// <param name="node">The other node.</param>
-/// <param name="pace">The rate that it keeps to; null for full speed.</param>
+/// <param name="pace">The rate limit; null for full speed.</param>
 internal sealed class CopyComparison(CopyParts parts, string node, TokenBucket? pace)
 {
     private Compared _sum = new(0, 0, 0, IsWhole: false, Completeness.Complete);
 
-    /// <summary>Whether this copy takes rows of which it knows nothing. A learner that delivers takes none.</summary>
+    /// <summary>
+    /// Whether this replica fetches rows that it does not have at all. A learner that only delivers its rows does not.
+    /// </summary>
     public bool Fetches { get; init; } = true;
 
-    /// <summary>The disk that the other node must answer with; 0 for any.</summary>
+    /// <summary>The disk id that the other node must respond with; 0 for any.</summary>
     public ulong Disk { get; init; }
 
-    /// <summary>The step of the partition, with whose end it ends; null to go on.</summary>
+    /// <summary>
+    /// If set, the comparison stops when the partition's <see cref="HolderSet.Step"/> changes from this value.
+    /// </summary>
     public long? Step { get; init; }
 
-    /// <summary>Compares a partition, and has both copies get what they lack.</summary>
+    /// <summary>Compares a partition, and sends each replica the rows that it lacks.</summary>
     public async Task<Compared> RunAsync(long partition, CancellationToken stop)
     {
         var copy = await parts.Own.OpenAsync(CopyKey.TableOf(partition)).ConfigureAwait(false);
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
-        // The other finishes its waiting writes first: a disk that this node has lost may have acknowledged one of them.
+        // A ping makes the other node finish its pending writes: a disk that this node has lost may have acknowledged
+        // one of them.
         if (await AskAsync([CopyRequest.About(CopyQuestion.Ping, partition)], stop)
             .ConfigureAwait(false) is null)
         {
@@ -67,7 +75,7 @@ internal sealed class CopyComparison(CopyParts parts, string node, TokenBucket? 
             var generation = parts.Gossip.Facts.Generation;
             if (!Fetches)
             {
-                // The other's rows before this copy's next one don't matter.
+                // Skip ahead to this replica's next row. The other's rows before it don't matter.
                 left = left with { From = copy.Read(left.From, left.To, 1, 0) is [var next] ? next.Place : left.To };
                 if (left.IsEmpty)
                 {
@@ -97,7 +105,7 @@ internal sealed class CopyComparison(CopyParts parts, string node, TokenBucket? 
         return _sum with { IsWhole = true };
     }
 
-    /// <returns>How many bytes were fetched; null when this copy did not get all.</returns>
+    /// <returns>How many bytes were fetched; null if this replica did not get all rows.</returns>
     private async Task<long?> ExchangeAsync(LocalCopy copy, List<byte[]> differing, List<KeptRow> lacking, long generation, CancellationToken stop)
     {
         var before = differing.ConvertAll(place => copy.Find(place));

@@ -6,7 +6,10 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>All rows of tables without a leader as one file, for backups: <c>(place length:u16, place, record length:u32, record) × n</c>.</summary>
+/// <summary>
+/// The format in which backups hold the rows of tables without a leader: <c>(key length:u16, storage key, record
+/// length:u32, record) × n</c>.
+/// </summary>
 internal static class CopyDump
 {
     private const int RowsAtOnce = 1000;
@@ -37,8 +40,8 @@ internal static class CopyDump
         }
     }
 
-    /// <summary>Takes the first row out of some bytes.</summary>
-    /// <returns>Null when they end within it, or it is none.</returns>
+    /// <summary>Reads the first row of some bytes, and advances past it.</summary>
+    /// <returns>Null if the bytes are truncated or malformed.</returns>
     public static KeptRow? TakeFirst(ref ReadOnlySpan<byte> bytes)
     {
         var end = bytes.Length < 2 ? 0 : 2 + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
@@ -53,9 +56,7 @@ internal static class CopyDump
         return row;
     }
 
-    /// <summary>
-    /// Merges the rows of a file into a copy, which leaves out those of tables that it does not keep.
-    /// </summary>
+    /// <summary>Merges the rows of a file into a replica. Rows of tables that it does not store are skipped.</summary>
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static void Take(string path, LocalCopy copy, IReadOnlyList<Table> placed)
     {
@@ -75,7 +76,7 @@ internal static class CopyDump
         copy.ApplyAsync(batch).GetAwaiter().GetResult();
     }
 
-    /// <summary>A backup has each row at its place in a table of all voters.</summary>
+    /// <summary>A backup stores all keys without a partition. This adds the partition for a placed table.</summary>
     private static byte[] PlaceIn(Dictionary<long, Table> placed, byte[] place) =>
         placed.TryGetValue(CopyKey.TableOf(place), out var table)
             ? Partitions.PlaceOf(table, place.AsSpan(CopyKey.TableLength))

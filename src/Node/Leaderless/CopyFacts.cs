@@ -5,29 +5,39 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The facts that every frame between copies carries. Each only rises, so a node keeps the greatest that it has heard of.</summary>
-/// <param name="Holders">The newest committed configuration.</param>
-/// <param name="Generation">Rises when all members have some tombstones. A record that is read afterwards is not older than those.</param>
-/// <param name="LeastGeneration">Copies refuse a record that was read in an earlier generation: its tombstone may be forgotten.</param>
+/// <summary>
+/// The cluster-wide state that every frame between replicas carries: the members, and how far
+/// <see cref="TombstoneSweep"/> has got in forgetting tombstones. Each value only rises, so a node keeps the greatest
+/// that it has received.
+/// </summary>
+/// <param name="Holders">The newest committed configuration of members.</param>
+/// <param name="Generation">
+/// The sweep generation. It rises once all members have a set of tombstones, so a record that is read afterwards is not
+/// older than those.
+/// </param>
+/// <param name="LeastGeneration">
+/// Replicas reject a record that was read in an earlier generation, because a tombstone that covers it may be
+/// forgotten.
+/// </param>
 /// <param name="Floor">The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.</param>
 internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long LeastGeneration = 0, long Floor = 0)
 {
     /// <summary>
-    /// A recovery or an accepted loss has left disks behind that may return. Before this generation is the least one,
-    /// they may have rows of which no holder knows.
+    /// A recovery or an accepted loss has left disks behind that may return. Until the minimum generation reaches this
+    /// value, they may have rows that no replica knows.
     /// </summary>
     public long LossUntil { get; init; }
 
     /// <summary>
-    /// The disks that were given up. Once <see cref="MayRowsReturn"/> ends, each has set its rows aside, or is beyond
-    /// the horizon of deletes.
+    /// The abandoned disks. Once <see cref="MayRowsReturn"/> is false, each has either set its rows aside, or is so far
+    /// behind that it is detected as having missed deletes.
     /// </summary>
     public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
 
     /// <summary>Whether such a disk may still bring its rows.</summary>
     public bool MayRowsReturn => LeastGeneration < LossUntil;
 
-    /// <summary>The greater of each fact; this very object when the other adds nothing.</summary>
+    /// <summary>Returns the maximum of each value; this same object if the other adds nothing.</summary>
     public CopyFacts With(CopyFacts other)
     {
         var both = new CopyFacts(
@@ -46,11 +56,11 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         return both == this ? this : both;
     }
 
-    /// <summary>Whether no fact is less than in some others.</summary>
+    /// <summary>Whether no value is lower than in another state.</summary>
     public bool Covers(CopyFacts other) => Holders.Configuration >= other.Holders.Configuration
         && Generation >= other.Generation && LeastGeneration >= other.LeastGeneration && Floor >= other.Floor;
 
-    /// <summary>Writes them, as docs/internals/formats/copies.md describes.</summary>
+    /// <summary>Encodes it, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
     {
         using var bytes = new MemoryStream();
@@ -74,7 +84,7 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
         return bytes.ToArray();
     }
 
-    /// <summary>Reads them for the node <paramref name="self"/>.</summary>
+    /// <summary>Decodes it for the node <paramref name="self"/>.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
     public static CopyFacts Read(ReadOnlySpan<byte> bytes, string self)
     {

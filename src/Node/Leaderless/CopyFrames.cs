@@ -4,7 +4,10 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The frames between copies; docs/internals/formats/peer.md lists their bodies.</summary>
+/// <summary>
+/// Encodes and decodes the frames that replicas exchange. A frame has a checksum, the sender's <see cref="CopyFacts"/>,
+/// and a batch of requests or responses. docs/internals/formats/peer.md has the format.
+/// </summary>
 internal static class CopyFrames
 {
     private const int LeastRequest = 1 + 2 + 8 + 4;
@@ -42,7 +45,7 @@ internal static class CopyFrames
     }
 
     /// <summary>Reads requests; their records are slices of <paramref name="body"/>, which they keep alive.</summary>
-    /// <exception cref="InvalidDataException">They were changed on their way, or are none.</exception>
+    /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
     public static (ReadOnlyMemory<byte> Facts, CopyRequest[] Requests) ReadAsk(ReadOnlyMemory<byte> body)
     {
         var reader = Open(body.Span);
@@ -61,7 +64,7 @@ internal static class CopyFrames
         return (facts, requests);
     }
 
-    /// <summary>Writes the frame that answers some requests.</summary>
+    /// <summary>Writes a frame of responses.</summary>
     public static byte[] Answer(ReadOnlySpan<byte> facts, IReadOnlyList<CopyAnswer> answers)
     {
         var length = Frame.HeadLength + 8 + 4 + facts.Length + 4;
@@ -87,8 +90,8 @@ internal static class CopyFrames
         return frame;
     }
 
-    /// <summary>Reads the answers to some requests; nothing of <paramref name="body"/> is kept.</summary>
-    /// <exception cref="InvalidDataException">They were changed on their way, or are none.</exception>
+    /// <summary>Reads the responses to some requests; nothing of <paramref name="body"/> is kept.</summary>
+    /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
     public static (byte[] Facts, CopyAnswer[] Answers) ReadAnswer(ReadOnlyMemory<byte> body, int count)
     {
         var reader = Open(body.Span);

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Keeps this node's copy in step with the definitions, and starts the work in the background when it is due. Each job is a task of its own,
-/// so a silent node holds up no other. It sleeps until there is a table without a leader.
+/// The background loop for tables without a leader. It keeps this node's replica in line with the table definitions,
+/// and starts each job when it is due: comparisons, partition moves, tombstone sweeps and so on. Each job is a separate
+/// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
 /// </summary>
 internal sealed class CopyKeeper(
     CopyParts parts, AntiEntropy entropy, Transition transition, Delivery delivery, TombstoneSweep sweep, CopyRoom room,
@@ -14,7 +15,7 @@ internal sealed class CopyKeeper(
 {
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A low disk can't wait a whole period for the room of expired rows.</summary>
+    /// <summary>On a low disk, expired rows are swept this often instead of once per period.</summary>
     private static readonly TimeSpan _sweepWhenLow = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -24,11 +25,11 @@ internal sealed class CopyKeeper(
     private long _sweptAt;
     private volatile bool _hasGreeted;
 
-    /// <summary>Begins.</summary>
+    /// <summary>Starts the loop.</summary>
     public void Start() => _running = BackgroundTasks.RunAsync(
         "leaderless upkeep", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
 
-    /// <summary>Has it look for work now.</summary>
+    /// <summary>Makes the loop check for work now.</summary>
     public void Wake() => _wakes.Writer.TryWrite(true);
 
     /// <inheritdoc/>
@@ -49,7 +50,8 @@ internal sealed class CopyKeeper(
         {
             if (!await parts.Guard.AdoptAsync().ConfigureAwait(false))
             {
-                // The other members know which of the folder's tables are still the cluster's.
+                // The folder is from before a recovery. The other members know which of its tables still belong to the
+                // cluster.
                 Run("greeting", parts.Witnesses.GreetAsync);
                 continue;
             }
@@ -177,7 +179,7 @@ internal sealed class CopyKeeper(
 
     private async Task SweepAsync(CancellationToken stop)
     {
-        // The job of the last pass may have ended since this one was found due.
+        // The previous sweep may have finished since this one was found due.
         if (IsSweepDue())
         {
             await sweep.RunAsync(stop).ConfigureAwait(false);
@@ -189,7 +191,7 @@ internal sealed class CopyKeeper(
     {
         if (!_jobs.TryGetValue(name, out var before) || before.IsCompleted)
         {
-            // A job that fails is due again at the next pass.
+            // A job that fails is due again in the next iteration.
             _jobs[name] = BackgroundTasks.QueueJobAsync($"leaderless {name}", () => job(_stopping.Token));
         }
     }

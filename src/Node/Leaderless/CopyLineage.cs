@@ -5,8 +5,9 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The histories from which a cluster was recovered. A folder knows a table by its revision, and a recovered cluster
-/// gives revisions out again. So a table in a folder of an ancestor is the cluster's table only up to the fork.
+/// The chain of histories from which a cluster was recovered. A replica's folder identifies a table by the revision
+/// that created it, and a recovered cluster reuses revisions. So a table in a folder from an earlier history belongs to
+/// this cluster only if it was created no later than the fork: the last revision that both histories share.
 /// </summary>
 /// <param name="History">The history whose ancestors these are.</param>
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
@@ -17,11 +18,11 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     /// <summary>Every frame between replicas carries the ancestors.</summary>
     private const int MaxAncestors = 8;
 
-    /// <summary>Stands for the histories before a recovery by an older version, which noted no lineage.</summary>
+    /// <summary>Represents the histories before a recovery by an older version, which recorded no lineage.</summary>
     private const ulong Unrecorded = ulong.MaxValue;
 
     /// <summary>The last revision that a folder has in common with this history; 0 for none.</summary>
-    /// <param name="note">The folder's note.</param>
+    /// <param name="note">The folder's metadata.</param>
     /// <param name="hasRunHere">Whether an older version may have run it in this node's data folder.</param>
     public long SharedWith(FolderNote note, bool hasRunHere)
     {
@@ -41,7 +42,7 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
             return at < 0 ? 0 : Ancestors[at].Revision;
         }
 
-        // The folder has run beyond each fork that is not later than its configuration.
+        // The folder has run past every fork that is not later than its configuration.
         var passed = at < 0 ? Ancestors : Ancestors[..(at + 1)];
         var ahead = passed.Where(ancestor => ancestor.Index > note.Facts.Holders.Configuration).ToList();
         if (ahead.Count > 0)
@@ -49,15 +50,15 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
             return ahead[^1].Revision;
         }
 
-        // The lost end of a log may have had such a configuration too, so the last fork takes more evidence.
+        // The lost end of a log may have had such a configuration too, so the last fork needs more evidence.
         return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
     }
 
-    /// <summary>The lineage of a history that goes on from another one.</summary>
+    /// <summary>Builds the lineage of a history that continues from a parent history.</summary>
     /// <param name="history">The new history.</param>
-    /// <param name="parent">The other one.</param>
+    /// <param name="parent">The parent history.</param>
     /// <param name="index">The index of the new history's first configuration.</param>
-    /// <param name="parentEpoch">The epoch of the other one.</param>
+    /// <param name="parentEpoch">The parent's epoch.</param>
     /// <param name="earlier">The lineage that the folder knows already.</param>
     public static CopyLineage Of(ulong history, ulong parent, long index, int parentEpoch, CopyLineage? earlier)
     {
@@ -71,7 +72,7 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
         return new CopyLineage(history, [.. ancestors.Take(MaxAncestors)]);
     }
 
-    /// <summary>The same, where nothing after a revision is shared.</summary>
+    /// <summary>Returns a copy in which no ancestor shares anything after a revision.</summary>
     public CopyLineage ForkedAt(long revision) => this with
     {
         Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
@@ -88,7 +89,7 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
         }
         catch (Exception missing) when (missing is FileNotFoundException or InvalidDataException)
         {
-            // The other nodes tell it again.
+            // The other nodes will send it again.
             return null;
         }
     }

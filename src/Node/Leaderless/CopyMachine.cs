@@ -5,15 +5,15 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// A replica gets its writer thread, its log and its random ids from here. A simulation replaces them, so that the same
-/// seed gives the same run.
+/// The environment of a replica: its writer thread, log, store, clock and random ids. A simulation replaces them, so
+/// that the same seed gives the same run.
 /// </summary>
 internal sealed record CopyMachine
 {
-    /// <summary>The machine that this process runs on.</summary>
+    /// <summary>The real environment.</summary>
     public static CopyMachine Real { get; } = new();
 
-    /// <summary>Draws the ids of disks, runs and jobs.</summary>
+    /// <summary>Generates the ids of disks, runs and jobs.</summary>
     public Random Random { get; init; } = Random.Shared;
 
     /// <summary>The machine's own clock, which orders the runs of a folder.</summary>
@@ -28,6 +28,6 @@ internal sealed record CopyMachine
     /// <summary>Runs a batch of a replica's writes later; null gives each replica a thread for them.</summary>
     public Action<Action>? ScheduleWrites { get; init; }
 
-    /// <summary>Draws an id, which is never 0.</summary>
+    /// <summary>Generates a random id, which is never 0.</summary>
     public long NextId() => Random.NextInt64(1, long.MaxValue);
 }

@@ -4,46 +4,46 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A node's counts of requests and repairs.</summary>
+/// <summary>The counters of this node's requests and repairs in tables without a leader.</summary>
 internal sealed class CopyMeasures
 {
-    /// <summary>Reads that found copies unequal.</summary>
+    /// <summary>Read repairs: reads that found differing replicas.</summary>
     public Tally ByReads { get; } = new();
 
-    /// <summary>Rows that were brought to copies which had not answered.</summary>
+    /// <summary>Rows that hinted handoff delivered to replicas which had missed them.</summary>
     public Tally ByHandOff { get; } = new();
 
     /// <summary>Rows that a comparison exchanged.</summary>
     public Tally ByComparison { get; } = new();
 
-    /// <summary>Partitions that this node was filled with.</summary>
+    /// <summary>Partitions that were moved to this node.</summary>
     public Tally Moved { get; } = new();
 
-    /// <summary>Copies of sloppy writes that stand-ins have acknowledged.</summary>
+    /// <summary>Sloppy writes that stand-ins have acknowledged, counted once for each stand-in.</summary>
     public Tally StoodIn { get; } = new();
 
-    /// <summary>Tombstones that this copy forgot.</summary>
+    /// <summary>Tombstones that this replica has removed.</summary>
     public Tally Forgotten { get; } = new();
 
-    /// <summary>Requests that had their quorum.</summary>
+    /// <summary>Requests that reached their quorum.</summary>
     public Tally Done { get; } = new();
 
-    /// <summary>Sloppy writes that went on with fewer disks.</summary>
+    /// <summary>Sloppy writes that were accepted with fewer replicas than their quorum.</summary>
     public Tally Sloppy { get; } = new();
 
-    /// <summary>Requests that reached too few copies.</summary>
+    /// <summary>Requests that reached too few replicas.</summary>
     public Tally TooFew { get; } = new();
 
     /// <summary>Writes whose outcome is unknown.</summary>
     public Tally Unknown { get; } = new();
 
-    /// <summary>Requests that were refused for another reason.</summary>
+    /// <summary>Requests that were rejected for another reason.</summary>
     public Tally Refused { get; } = new();
 
     /// <summary>How often a request or a sweep met a record that can't be read.</summary>
     public Tally Unreadable { get; } = new();
 
-    /// <summary>Told how long a write took from its first disk to its last.</summary>
+    /// <summary>Receives the time between a write's first and last acknowledgement.</summary>
     public Action<TimeSpan>? Spread { get; set; }
 
     /// <summary>Reads a record; null for one that can't be read, which it counts.</summary>

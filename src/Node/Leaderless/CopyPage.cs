@@ -4,35 +4,41 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The places from one up to another, and the end at which a walk begins.</summary>
+/// <summary>
+/// A range of storage keys (a partition's id followed by a row's key), from inclusive to exclusive, with the direction
+/// of a scan.
+/// </summary>
 internal readonly record struct PlaceRange(byte[] From, byte[] To, bool Descending = false)
 {
-    /// <summary>Whether no place is in it.</summary>
+    /// <summary>Whether it contains no key.</summary>
     public bool IsEmpty => From.AsSpan().SequenceCompareTo(To) >= 0;
 
-    /// <summary>All places of a partition.</summary>
+    /// <summary>All keys of a partition.</summary>
     public static PlaceRange Of(long partition) => new(CopyKey.Of(partition, []), CopyKey.Of(partition + 1, []));
 
-    /// <summary>Whether a place is in it.</summary>
+    /// <summary>Whether it contains a key.</summary>
     public bool Has(byte[] place) => place.AsSpan().SequenceCompareTo(From) >= 0 && place.AsSpan().SequenceCompareTo(To) < 0;
 
-    /// <summary>The part that a walk has covered with a place.</summary>
+    /// <summary>The part that a scan has covered once it has read the key <paramref name="last"/>.</summary>
     public PlaceRange UpTo(byte[] last) => Descending ? this with { From = last } : this with { To = [.. last, 0] };
 
-    /// <summary>The part that is left behind a first part.</summary>
+    /// <summary>The part that remains after <paramref name="first"/> was scanned.</summary>
     public PlaceRange Behind(PlaceRange first) => Descending ? this with { To = first.From } : this with { From = first.To };
 }
 
-/// <summary>All records that a copy has in a range, few enough to be held in memory.</summary>
+/// <summary>
+/// All records that a replica has in a key range, few enough to fit in memory. Scans read replicas in such pages, and
+/// two replicas compare a page by its hash.
+/// </summary>
 internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
 {
-    /// <summary>The most rows of a page.</summary>
+    /// <summary>The maximum number of rows in a page.</summary>
     public const int MostRows = 1000;
 
-    /// <summary>A page ends with the row that brings it to so many bytes.</summary>
+    /// <summary>A page ends with the row that brings it to this many bytes.</summary>
     public const long MostBytes = 1 << 20;
 
-    /// <summary>The length of its places and records.</summary>
+    /// <summary>The total length of its keys and records.</summary>
     public long Bytes => Rows.Sum(row => (long)row.Place.Length + row.Record.Length);
 
     /// <summary>Reads the first page of a range.</summary>
@@ -42,7 +48,7 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
         return page.Rows.Count < MostRows && page.Bytes < MostBytes ? page : page with { Range = range.UpTo(page.Rows[^1].Place) };
     }
 
-    /// <summary>Reads all pages of a range, each when it is asked for.</summary>
+    /// <summary>Reads all pages of a range lazily.</summary>
     public static IEnumerable<CopyPage> ReadAll(LocalCopy copy, PlaceRange range)
     {
         while (!range.IsEmpty)
@@ -57,7 +63,7 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
     public static long LengthOf(LocalCopy copy, PlaceRange range) =>
         range.IsEmpty ? 0 : copy.LengthOf(range.From, range.To, MostRows, MostBytes, range.Descending);
 
-    /// <summary>Answers another node that compares a page.</summary>
+    /// <summary>Serves another node's request to compare a page.</summary>
     public static CopyAnswer Answer(LocalCopy copy, in CopyRequest request)
     {
         var range = new PlaceRange(request.Place, request.Record.ToArray(), request.Question == CopyQuestion.CompareBack);
@@ -66,11 +72,14 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
         return isWhole && page.Hash() == request.Known ? CopyAnswer.Same : CopyAnswer.Tell(CopySums.Write(page.Rows, isWhole));
     }
 
-    /// <summary>The request that compares it with another copy's.</summary>
+    /// <summary>Builds the request that compares this page with another replica's.</summary>
     public CopyRequest Compare() => new(Range.Descending ? CopyQuestion.CompareBack : CopyQuestion.Compare, Range.From, Hash(), Range.To);
 
-    /// <summary>Reads another copy's answer to <see cref="Compare"/>.</summary>
-    /// <returns>The part of this page that the answer covers, the places whose records differ there, and the rows that it lacks altogether.</returns>
+    /// <summary>Evaluates another replica's response to <see cref="Compare"/>.</summary>
+    /// <returns>
+    /// The part of this page that the response covers; the keys whose records differ or exist only there; and the rows
+    /// that the other replica lacks.
+    /// </returns>
     public (CopyPage Covered, List<byte[]> Differing, List<KeptRow> Lacking) Against(CopyAnswer answer)
     {
         if (answer.Reply == CopyReply.Same)
@@ -94,7 +103,7 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
         return (covered, differing, [.. mine.Values]);
     }
 
-    /// <summary>Tells one row and its record from all others.</summary>
+    /// <summary>The hash of a row's key and record.</summary>
     public static ulong HashOf(KeptRow row) => XxHash3.HashToUInt64(row.Place, (long)CopyRecord.HashOf(row.Record));
 
     /// <summary>The sum of its rows' hashes.</summary>

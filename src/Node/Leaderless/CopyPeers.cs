@@ -5,7 +5,9 @@ using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The ways to the other copies.</summary>
+/// <summary>
+/// Sends requests to the replicas on other nodes. It has one <see cref="HolderQueue"/> for each node and channel.
+/// </summary>
 internal sealed class CopyPeers(
     ICopyHolders holders, FolderGuard guard, TableRouter tables, Layouts layouts, TimeProvider time,
     MemoryBudget memory)
@@ -18,8 +20,8 @@ internal sealed class CopyPeers(
         : _queues.GetOrAdd(
             (node, channel), new HolderQueue(node, channel, holders, guard, tables, layouts, time, memory));
 
-    /// <summary>Asks another copy.</summary>
-    /// <returns>The answer; null when none came.</returns>
+    /// <summary>Sends a request to another replica.</summary>
+    /// <returns>The response; null when none came.</returns>
     public Task<CopyAnswer?> AskAsync(
         string node, in CopyRequest request, PeerChannel channel = PeerChannel.CopyComparisons, bool keepsRecord = true)
     {
@@ -28,14 +30,15 @@ internal sealed class CopyPeers(
         return waiter.Task;
     }
 
-    /// <summary>Asks another copy many things, in few frames.</summary>
+    /// <summary>Sends many requests to another replica, batched into few frames.</summary>
     /// <param name="node">The other node.</param>
     /// <param name="requests">The requests.</param>
-    /// <param name="stop">Ends the wait.</param>
-    /// <param name="channel">By which connection.</param>
-    /// <param name="keepsRecords">False keeps only the first byte of each record: nothing bounds their length
-    /// together.</param>
-    /// <returns>The answers; null when one is missing or a refusal.</returns>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <param name="channel">The connection to use.</param>
+    /// <param name="keepsRecords">
+    /// If false, only the first byte of each returned record is kept, because nothing limits their total length.
+    /// </param>
+    /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<CopyAnswer[]?> AskAllAsync(
         string node, IEnumerable<CopyRequest> requests, CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
@@ -47,8 +50,8 @@ internal sealed class CopyPeers(
     }
 
     /// <summary>
-    /// The other holders, those first that are likely to answer soon. Each node prefers the next ones, which keeps its
-    /// frames full.
+    /// Returns the indexes of the other replicas, healthy ones first. Each node prefers the nodes that follow it in the
+    /// set, so that its requests share frames.
     /// </summary>
     public int[] Order(HolderSet all, PeerChannel channel)
     {
@@ -73,7 +76,7 @@ internal sealed class CopyPeers(
 
         public void Delay(int copy, bool isDown)
         {
-            // Nobody else can answer.
+            // No other replica could respond instead, so keep waiting.
         }
     }
 }

@@ -3,7 +3,8 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Keeps this node's copy within the disk's budget, and gives back the room of dropped tables and removed rows.
+/// Keeps this node's replica within the disk budget, and reclaims the space of dropped tables and removed rows by
+/// having RocksDB rewrite its files.
 /// </summary>
 internal sealed class CopyRoom
 {
@@ -15,11 +16,11 @@ internal sealed class CopyRoom
 
     private readonly CopyParts _parts;
 
-    // An earlier process may have left any garbage, so the first look is as after a drop.
+    // An earlier process may have left any amount of garbage, so the first check acts as if a table had been dropped.
     private Garbage _given = new(0, 0, 0, Drops: -1);
     private long _lookedAt;
 
-    /// <summary>Counts the copy into the disk's budget.</summary>
+    /// <summary>Registers the replica with the disk budget.</summary>
     public CopyRoom(CopyParts parts)
     {
         (_parts, _lookedAt) = (parts, parts.Time.GetTimestamp());
@@ -36,7 +37,7 @@ internal sealed class CopyRoom
     public bool IsDue => _parts.Time.GetElapsedTime(_lookedAt) >= (_parts.Options.IsDiskLow() ? _pauseWhenLow : _pause);
 
     /// <summary>
-    /// Gives room back if enough was removed since the last time. It may take as long as rewriting all rows.
+    /// Reclaims space if enough was removed since the last time. It may take as long as rewriting all rows.
     /// </summary>
     public void GiveBack(CancellationToken stop) => _ = _parts.Options.Budget.TryGiveBack(() =>
     {
@@ -48,7 +49,7 @@ internal sealed class CopyRoom
     private bool GiveBack(LocalCopy copy, LeaderlessOptions options, CancellationToken stop)
     {
         var (garbage, isLow) = (copy.Garbage, options.IsDiskLow());
-        // RocksDB clears away overwritten records by itself in time, which only a low disk can't wait for.
+        // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
         var gain = isLow ? garbage.Replaced - _given.Replaced : garbage.Shrunk - _given.Shrunk;
         var isWorthIt = garbage.Drops != _given.Drops
             || (gain >= Least && gain >= copy.Files.RawBytes / (isLow ? 32 : 4));
@@ -76,7 +77,7 @@ internal sealed class CopyRoom
         }
         catch (ObjectDisposedException)
         {
-            // The node stops, and looks at its disk a little longer.
+            // The node is stopping, and its disk budget still polls for a moment.
             return 0;
         }
     }

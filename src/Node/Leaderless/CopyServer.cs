@@ -4,20 +4,25 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Answers the requests to this node's copy.</summary>
-/// <param name="parts">The copy.</param>
-/// <param name="entropy">Knows with whom it has compared.</param>
-/// <param name="transition">Prepares a change of its vote.</param>
-/// <param name="delivery">Knows whether it has rows that the voters may lack.</param>
+/// <summary>
+/// Serves the requests to this node's replica of the tables without a leader. They arrive in frames from other nodes,
+/// or directly from this node. All writes of a frame are applied together, and share one sync.
+/// </summary>
+/// <param name="parts">The shared services.</param>
+/// <param name="entropy">Knows which comparisons have finished.</param>
+/// <param name="transition">Prepares for gaining or losing the vote.</param>
+/// <param name="delivery">Knows whether this node has rows that the voters may lack.</param>
 /// <param name="jobs">Fills and compares partitions.</param>
-/// <param name="hurry">Has comparisons begin that are due.</param>
+/// <param name="hurry">Starts the comparisons that are due.</param>
 internal sealed class CopyServer(
     CopyParts parts, AntiEntropy entropy, Transition transition, Delivery delivery, PartitionJobs jobs, Action hurry)
 {
-    /// <summary>The most bytes of records in one answer: the rest is asked for again.</summary>
+    /// <summary>
+    /// The maximum bytes of records in one response frame. The sender repeats the requests that don't fit.
+    /// </summary>
     private const long MostPerAnswer = 2 << 20;
 
-    /// <summary>Answers a frame of another node.</summary>
+    /// <summary>Serves a frame from another node.</summary>
     public async ValueTask<byte[]> AnswerAsync(ReadOnlyMemory<byte> body)
     {
         var (facts, requests) = CopyFrames.ReadAsk(body);
@@ -26,14 +31,15 @@ internal sealed class CopyServer(
             ? []
             : parts.GivenUp.UnknownTo(sender.Node, parts.Guard.FactsOf(facts));
         var answers = await AnswerAsync(requests, givenUp).ConfigureAwait(false);
-        // The facts of afterwards: a comparison under newer members may have passed these rows before they were written.
+        // Send the gossip state from after the writes: a comparison under newer members may have scanned past these
+        // rows before they were written.
         var frame = CopyFrames.Answer(parts.Guard.EncodeFor(sender?.Node), answers);
         parts.Guard.Remember(sender);
         return frame;
     }
 
-    /// <summary>Asks any node's copy, this node's too.</summary>
-    /// <returns>The answers; null when one is missing or a refusal.</returns>
+    /// <summary>Sends requests to any node's replica, including this node's.</summary>
+    /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<CopyAnswer[]?> AskAsync(
         string node, IEnumerable<CopyRequest> requests, CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
@@ -55,11 +61,16 @@ internal sealed class CopyServer(
             : null;
     }
 
-    /// <summary>A sweep must not pass a disk that has yet to set rows aside, or the loss would be forgotten.</summary>
+    /// <summary>
+    /// Whether rows that must be set aside block a request. Any such table blocks a ping: otherwise a sweep would
+    /// advance, and the loss would be forgotten.
+    /// </summary>
     private bool IsBlocked(CopyQuestion question, long table) =>
         question == CopyQuestion.Ping ? parts.GivenUp.BlocksAny : parts.GivenUp.Blocks(table);
 
-    /// <summary>Answers requests. The sender's disk is given up in the tables <paramref name="givenUp"/>.</summary>
+    /// <summary>
+    /// Serves requests. <paramref name="givenUp"/> lists the tables that have abandoned the sender's disk.
+    /// </summary>
     private async ValueTask<CopyAnswer[]> AnswerAsync(CopyRequest[] requests, long[] givenUp)
     {
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
@@ -106,10 +117,15 @@ internal sealed class CopyServer(
             }
             else
             {
-                // The completeness first: it must be true of the rows that are read.
+                // Read the completeness first, so that it holds for the rows that are read afterwards.
                 var completeness = copy.Tables.CompletenessOf(CopyKey.PartitionOf(request.Place));
-                var answer = request.Question == CopyQuestion.Read ? Read(copy, request) : await TellAsync(copy, table, request).ConfigureAwait(false);
-                answers[at] = told > 0 && told + answer.Record.Length > MostPerAnswer ? CopyAnswer.Refuse(CopyRefusal.TooMuch) : answer with { Completeness = completeness };
+                var answer = request.Question == CopyQuestion.Read
+                    ? Read(copy, request)
+                    : await TellAsync(copy, table, request).ConfigureAwait(false);
+                var exceedsFrame = told > 0 && told + answer.Record.Length > MostPerAnswer;
+                answers[at] = exceedsFrame
+                    ? CopyAnswer.Refuse(CopyRefusal.TooMuch)
+                    : answer with { Completeness = completeness };
                 told += answer.Record.Length;
             }
         }
@@ -125,7 +141,8 @@ internal sealed class CopyServer(
     }
 
     /// <summary>
-    /// Names the layouts of after the sync: a new holder may have passed these rows before they were written.
+    /// Serves the layout and disk requests. This runs after the sync, because a new owner may have scanned past these
+    /// rows before they were written, and the sender must then learn of the move.
     /// </summary>
     private void TellDisk(CopyRequest[] requests, CopyAnswer[] answers)
     {
@@ -208,7 +225,7 @@ internal sealed class CopyServer(
                 await copy.ChangeAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables).ConfigureAwait(false);
                 return CopyAnswer.Kept;
             case CopyQuestion.Settled or CopyQuestion.Prepare:
-                // The request names the newest table, which this node may have yet to hear of.
+                // The request names the newest table, which this node may not know yet.
                 var isDone = parts.Tables.Leaderless.Any(known => known.Created == table)
                     && (request.Question == CopyQuestion.Settled ? entropy.IsSettled(parts.Gossip.Holders) : transition.Prepare(parts.Gossip.Holders));
                 hurry();

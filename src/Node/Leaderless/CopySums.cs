@@ -5,15 +5,18 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A row's place and the hash of its record.</summary>
+/// <summary>A row's storage key and the hash of its record.</summary>
 internal readonly record struct RowSum(byte[] Place, ulong Hash);
 
-/// <summary>What one copy tells another of rows that differ: <c>whole:u8, (place length:u16, place, hash:u64) × n</c>.</summary>
+/// <summary>
+/// Encodes the row hashes that a replica returns when a compared page differs: <c>complete:u8, (key length:u16, storage
+/// key, hash:u64) × n</c>.
+/// </summary>
 internal static class CopySums
 {
     /// <summary>Writes the hashes of rows.</summary>
-    /// <param name="rows">The rows, by place.</param>
-    /// <param name="isWhole">Whether these are all that were asked for.</param>
+    /// <param name="rows">The rows, ordered by key.</param>
+    /// <param name="isWhole">Whether they cover the complete range that was requested.</param>
     public static byte[] Write(IReadOnlyList<KeptRow> rows, bool isWhole)
     {
         var bytes = new byte[1 + rows.Sum(row => 2 + row.Place.Length + 8)];
@@ -31,7 +34,7 @@ internal static class CopySums
     }
 
     /// <summary>Reads them.</summary>
-    /// <exception cref="InvalidDataException">They are none.</exception>
+    /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
     public static IReadOnlyList<RowSum> Read(ReadOnlyMemory<byte> bytes, out bool isWhole)
     {
         var reader = new FrameReader(bytes.Span);

@@ -7,18 +7,23 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Looks at the copies of a table as a whole, for people: what each node has, where they differ, and which rows have open conflicts.</summary>
+/// <summary>
+/// Runs the operators' commands on all replicas of a table without a leader: it counts each node's rows, compares and
+/// repairs the replicas, accepts the loss of disks, and finds open conflicts.
+/// </summary>
 internal sealed class CopySurvey(
     CopyParts parts, CopyServer server, AntiEntropy entropy, LeaderlessRows rows, PlacedSurvey placed)
 {
-    /// <summary>Comparisons take turns, because each holds pages whose rows may be long.</summary>
+    /// <summary>Allows one comparison at a time, because each holds pages whose rows may be large.</summary>
     private readonly Channel<bool> _comparisons = Channel.CreateBounded<bool>(1);
 
-    /// <summary>Counting reads every row. Hundreds of counts would take the threads that agreement runs on.</summary>
+    /// <summary>
+    /// Limits concurrent counts. Each reads every row, and hundreds would occupy the threads that consensus needs.
+    /// </summary>
     private readonly Channel<bool> _counts = Channel.CreateBounded<bool>(2);
 
     /// <summary>
-    /// Asks every node that may have rows what it has of a table. The state is null for one that does not answer.
+    /// Queries every node that may have rows of a table for its statistics, which are null if it does not respond.
     /// </summary>
     public Task<(string Node, CopyState? State)[]> AskAsync(Table table, CancellationToken stop) =>
         InTurnAsync(_counts, () => CountAllAsync(table, stop), stop);
@@ -30,7 +35,10 @@ internal sealed class CopySurvey(
                 : CountAsync(node, table.Created, stop)).ConfigureAwait(false)),
             stop)));
 
-    /// <summary>Compares this node's copy with every other. Afterwards each copy that answers has what any of them had.</summary>
+    /// <summary>
+    /// Compares this node's replica with every other. Afterwards, each replica that responds has all rows that any of
+    /// them had.
+    /// </summary>
     public Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop) => InTurnAsync(
         _comparisons,
         () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
@@ -55,7 +63,7 @@ internal sealed class CopySurvey(
         var fetched = results.Sum(one => one.Result.Fetched);
         foreach (var (at, (node, first)) in results.Index())
         {
-            // This node may have passed a row here before it got that row from a third.
+            // Rows fetched from a third node may have arrived after this comparison scanned past them, so repeat it.
             if (first.IsWhole && fetched > first.Fetched)
             {
                 var second = await entropy.CompareAsync(node, table.Created, isPaced: false, stop).ConfigureAwait(false);
@@ -66,16 +74,21 @@ internal sealed class CopySurvey(
         return results;
     }
 
-    /// <summary>Compares this node's copy with every other, once. Afterwards it has what any of those had that answer.</summary>
+    /// <summary>
+    /// Compares this node's replica with every other once. Afterwards it has all rows of those that respond.
+    /// </summary>
     private Task<(string Node, Compared Result)[]> FetchAsync(Table table, CancellationToken stop) =>
         Task.WhenAll(parts.Gossip.Holders.Others.Select(async node => (
         node,
-        // A silent node is found out sooner on this channel.
+        // A silent node is detected sooner on this channel.
         await server.AskAsync(node, [CopyRequest.About(CopyQuestion.Read, table.Created)], stop, PeerChannel.CopyReads).ConfigureAwait(false) is null
             ? default
             : await entropy.CompareAsync(node, table.Created, isPaced: false, stop).ConfigureAwait(false))));
 
-    /// <summary>Makes the copies that answer equal, and declares them complete: an operator accepts that writes on lost disks are gone.</summary>
+    /// <summary>
+    /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
+    /// disks are gone.
+    /// </summary>
     public async Task<(string Node, Compared Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
     {
         parts.Gossip.ExpectReturningRows();
@@ -92,12 +105,12 @@ internal sealed class CopySurvey(
         return results;
     }
 
-    /// <summary>Finds rows with several versions, by key, in the copies that answer.</summary>
+    /// <summary>Finds rows with several versions in the responding replicas, in key order.</summary>
     /// <param name="table">The table.</param>
-    /// <param name="start">The key from which to begin; empty for the first.</param>
-    /// <param name="most">The most rows.</param>
-    /// <param name="mostBytes">It ends behind the row with which the values have more bytes than this.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <param name="start">The first key; empty to start at the beginning.</param>
+    /// <param name="most">The maximum number of rows.</param>
+    /// <param name="mostBytes">The search ends after the row that brings the values above this many bytes.</param>
+    /// <param name="stop">Cancels the search.</param>
     public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<ShownRow> Versions, string Context)>> FindConflictsAsync(
         Table table, ReadOnlyMemory<byte> start, int most, long mostBytes, CancellationToken stop)
     {
@@ -108,11 +121,11 @@ internal sealed class CopySurvey(
         {
             foreach (var key in places.Select(place => place[CopyKey.TableLength..]))
             {
-                // Versions that expired or say the same are no conflict.
+                // Versions that have expired or are equal are no conflict.
                 if (await rows.ReadAsync(table, key, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
                     .ConfigureAwait(false) is RowOutcome.Found { Versions.Count: > 1 } open)
                 {
-                    // The values must not keep their record, whose expired versions nobody counts.
+                    // Copy the values, so that they don't retain the record, whose expired versions no limit counts.
                     var versions = open.Versions.Select(static one => one with { Value = one.Value.ToArray() });
                     found.Add((key, [.. versions], open.Context));
                     bytes += open.Versions.Sum(version => (long)version.Value.Length);
@@ -130,7 +143,9 @@ internal sealed class CopySurvey(
         return found;
     }
 
-    /// <summary>Gives up the silent disks, unless the others have all that a majority acknowledged.</summary>
+    /// <summary>
+    /// Abandons the silent disks, unless the others are certain to have every write that a majority acknowledged.
+    /// </summary>
     private async Task GiveUpSilentAsync(Table table, (string Node, Compared Result)[] results, CancellationToken stop)
     {
         var all = parts.Gossip.Holders;

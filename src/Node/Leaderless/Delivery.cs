@@ -4,12 +4,12 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Brings a learner's rows to the voters, after each start and each change of the members. A voter that lost its vote
-/// while out of reach may have the only copy of an acknowledged write.
+/// Sends a learner's rows to the voters, after each start and each change of the members. A voter that lost its vote
+/// while it was unreachable may have the only copy of an acknowledged write.
 /// </summary>
 internal sealed class Delivery(CopyParts parts)
 {
-    /// <summary>How long it waits before it offers rows again to a copy that refused them.</summary>
+    /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
     private static readonly TimeSpan _again = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentDictionary<(string Node, long Table), long> _doneUnder = new();
@@ -18,7 +18,7 @@ internal sealed class Delivery(CopyParts parts)
     public bool IsOwed(CopyHolders all) => all.Own < 0 && parts.Tables.OfVoters.Any(table =>
         all.Nodes.Count(node => IsDone(all, node, table.Created)) < all.Majority);
 
-    /// <summary>Makes the deliveries to a voter that are due, until one fails.</summary>
+    /// <summary>Runs the due deliveries to a voter, until one fails.</summary>
     public async Task RunDueAsync(string node, CancellationToken stop)
     {
         var all = parts.Gossip.Holders;

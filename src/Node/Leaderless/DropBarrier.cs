@@ -3,22 +3,22 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Holds the answer to a table's drop back until the other copies refuse the table. They apply the drop later than the leader does, and
-/// until then would acknowledge writes that nobody can read.
+/// Delays the response to the drop of a table without a leader until the other replicas reject the table. They apply
+/// the drop later than the leader, and until then would acknowledge writes that can never be read.
 /// </summary>
 internal sealed class DropBarrier(CopyParts parts)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// Waits for a majority of each partition's holders, and for a while for all members. This node has applied the
-    /// drop.
+    /// Waits for a majority of each partition's owners, and for a limited time for all members. This node has already
+    /// applied the drop.
     /// </summary>
-    /// <param name="table">The revision that made the table.</param>
-    /// <param name="layout">Its last layout; null for a table of all voters.</param>
-    /// <param name="forAll">How long a member that is away may hold the answer back.</param>
-    /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>Whether a majority refuses the table.</returns>
+    /// <param name="table">The table's id: the revision that created it.</param>
+    /// <param name="layout">Its last layout; null for a table that all voters store.</param>
+    /// <param name="forAll">How long to wait for all members.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>Whether a majority rejects the table.</returns>
     public async Task<bool> WaitAsync(long table, TableLayout? layout, TimeSpan forAll, CancellationToken cancellation)
     {
         var sets = layout?.Partitions.Select(one => one.Holders.Select(disk => disk.Node).ToArray()).ToList()
@@ -41,7 +41,7 @@ internal sealed class DropBarrier(CopyParts parts)
 
         bool IsBarred(string[] holders) => holders.Count(Refuses) > holders.Length / 2;
 
-        // A holder that is no member any more takes no write.
+        // An owner that is no longer a member accepts no writes.
         bool Refuses(string node) =>
             asked.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
     }

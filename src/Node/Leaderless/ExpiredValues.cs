@@ -5,14 +5,17 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Takes the values out of expired rows, in this node's copy. Unlike forgetting, that needs no other member.
+/// Frees the values of expired rows in this node's replica, and leaves tombstones. Unlike removing a tombstone, this
+/// needs no other member.
 /// </summary>
 internal static class ExpiredValues
 {
-    /// <summary>Replaces the records of dead rows by ones without values, which win over them in every merge.</summary>
-    /// <param name="copy">The copy.</param>
-    /// <param name="rule">The table's rule.</param>
-    /// <param name="dead">Rows without a live version. Those that it changes get their new records.</param>
+    /// <summary>
+    /// Replaces the records of dead rows by records without values, which win over the originals in every merge.
+    /// </summary>
+    /// <param name="copy">The replica.</param>
+    /// <param name="rule">The table's conflict rule.</param>
+    /// <param name="dead">Rows without a live version. Changed ones are updated in this list.</param>
     public static async Task RemoveAsync(LocalCopy copy, ConflictRule rule, List<KeptRow> dead)
     {
         var writes = new List<CopyWrite>();
@@ -30,7 +33,8 @@ internal static class ExpiredValues
     }
 
     /// <summary>
-    /// A merged row keeps its columns until all members have its end: a concurrent update would need them.
+    /// Returns the record without values, or null for no change. A merged row keeps its columns until all members know
+    /// that it is dead, because a concurrent update would need them.
     /// </summary>
     private static byte[]? TombstoneOf(RowVersions row, ConflictRule rule)
     {

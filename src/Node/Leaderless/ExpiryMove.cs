@@ -4,17 +4,17 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Gives the versions of a row another expiry. They keep their stamps, so every write or delete that replaces one of
-/// them replaces it with its new expiry too.
+/// Changes when the versions of a row expire. The versions keep their stamps, so a write or delete that replaces one of
+/// them also replaces it with its new expiry.
 /// </summary>
 internal static class ExpiryMove
 {
-    /// <summary>Makes the row's new record.</summary>
-    /// <param name="rule">How the table keeps its rows.</param>
+    /// <summary>Builds the row's new record.</summary>
+    /// <param name="rule">The table's conflict rule.</param>
     /// <param name="row">The row.</param>
-    /// <param name="ttlMs">How long it is to be there from now on; 0 for ever.</param>
-    /// <param name="clock">The times of writes.</param>
-    /// <param name="now">A time at which the row is there.</param>
+    /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
+    /// <param name="clock">Assigns timestamps.</param>
+    /// <param name="now">A time at which the row is live.</param>
     public static byte[] Make(ConflictRule rule, RowVersions row, long ttlMs, CopyClock clock, long now)
     {
         if (row.Merged is { } merged)

@@ -5,9 +5,10 @@ using RaftCluster.Node.Routing;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Decides whether this node's folder is still the one that the cluster knows. Every frame from another replica passes
-/// here before its content counts. The folder may be of another history, lack writes that it has acknowledged, or have
-/// missed deletes that the others have forgotten. For any thread.
+/// Checks that this node's replica folder is still the one that the cluster knows. Every frame from another replica
+/// passes through here before its content is used. It detects three cases: the folder belongs to another history (from
+/// before a recovery); it was rolled back, and lacks writes that it acknowledged; or it has missed deletes whose
+/// tombstones the others have forgotten. Thread-safe.
 /// </summary>
 internal sealed partial class FolderGuard(
     LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own, Gossip gossip, Layouts layouts,
@@ -16,22 +17,24 @@ internal sealed partial class FolderGuard(
     private readonly PeerMarks _marks = new(own);
     private readonly Lock _gate = new();
 
-    /// <summary>The nodes that were heard to know no lineage.</summary>
+    /// <summary>The nodes that have reported no lineage.</summary>
     private readonly ConcurrentDictionary<string, bool> _withoutLineage = new(StringComparer.Ordinal);
     private volatile CopyLineage? _lineage = CopyLineage.Load(options.Data);
     private volatile bool _hasMetOlderNode;
 
     private CopyLineage? Lineage => _lineage is { } known && known.History == holders.HistoryId ? known : null;
 
-    /// <summary>The facts for a frame to a node, and what this node says of itself.</summary>
-    /// <param name="node">The receiver; null when it has not told its name.</param>
+    /// <summary>
+    /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>.
+    /// </summary>
+    /// <param name="node">The receiver; null if it has not sent its name.</param>
     public byte[] EncodeFor(string? node) => new FrameSender(
         options.Node, holders.HistoryId, own.Open().Mark, node is null ? default : _marks.Of(node), Lineage)
         .EncodeBehind(gossip.Encoded);
 
-    /// <summary>Takes what <see cref="EncodeFor"/> wrote on another node.</summary>
+    /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
     /// <returns>The sender, for <see cref="Remember"/>; null for a node before 0.4.0.</returns>
-    /// <exception cref="InvalidDataException">The frame must not count.</exception>
+    /// <exception cref="InvalidDataException">The frame must be ignored.</exception>
     public async ValueTask<FrameSender?> HearAsync(ReadOnlyMemory<byte> encoded)
     {
         var (facts, sender) = Read(encoded.Span);
@@ -52,6 +55,8 @@ internal sealed partial class FolderGuard(
         }
 
         var copy = own.Open();
+        // The sender remembers a write position that this folder has not reached, so the folder was rolled back. It
+        // continues as a new disk.
         if (sender is not null && copy.Lacks(sender.Yours) && !IsBeforeOwnRecovery(copy, sender.Yours))
         {
             var isFirst = await copy.RenewAsync(sender.Yours).ConfigureAwait(false);
@@ -66,10 +71,13 @@ internal sealed partial class FolderGuard(
         return sender;
     }
 
-    /// <summary>The facts in what <see cref="EncodeFor"/> wrote on another node.</summary>
+    /// <summary>Decodes the gossip state from what <see cref="EncodeFor"/> wrote on another node.</summary>
     public CopyFacts FactsOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).Facts;
 
-    /// <summary>Remembers a sender's mark. The sender must be told the former one first.</summary>
+    /// <summary>
+    /// Remembers how far a sender has written. The previous mark must be sent to it first, so that it can detect a
+    /// rollback.
+    /// </summary>
     public void Remember(FrameSender? sender)
     {
         if (sender is not null)
@@ -85,8 +93,8 @@ internal sealed partial class FolderGuard(
     public long SharedWith(LocalCopy aside) =>
         FolderNote.Of(aside, options.Node) is { } note ? FindFork(note, own.HasHeld(aside)) ?? 0 : 0;
 
-    /// <summary>Takes a folder of a former history over, without the tables that the cluster does not share.</summary>
-    /// <returns>Whether the folder is of this history now.</returns>
+    /// <summary>Adopts a folder of a former history, and drops its tables that the cluster does not share.</summary>
+    /// <returns>Whether the folder now belongs to this history.</returns>
     public async Task<bool> AdoptAsync()
     {
         if (gossip.FormerHistory is not { } former)
@@ -122,13 +130,13 @@ internal sealed partial class FolderGuard(
     }
 
     /// <summary>
-    /// The operator has recovered the cluster from this folder, and so accepted the loss of what it lacked then. Its
-    /// node is the only voter, so nobody could fill it.
+    /// Whether a mark is from before an operator recovered the cluster from this folder, and so accepted the loss of
+    /// what it lacked. Its node was then the only voter, so no other could refill it.
     /// </summary>
     private static bool IsBeforeOwnRecovery(LocalCopy copy, FolderMark mark) =>
         copy.FindNote(FolderNotes.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
 
-    /// <returns>Null while this node can't tell.</returns>
+    /// <returns>The last revision that the folder shares with the cluster; null while that is unknown.</returns>
     private long? FindFork(FolderNote note, bool hasRunHere)
     {
         if (note.History == holders.HistoryId)
@@ -149,11 +157,11 @@ internal sealed partial class FolderGuard(
 
         if (options.Epoch == 1)
         {
-            // A node whose log is empty shows the plain id of the cluster until it has the first configuration.
+            // A node with an empty log reports the plain cluster id until it has the first configuration.
             return holders.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
         }
 
-        // A version before 0.4.0 has recovered the cluster, and has noted no fork.
+        // A version before 0.4.0 has recovered the cluster, and has recorded no fork.
         return _hasMetOlderNode || gossip.Holders.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
     }
 

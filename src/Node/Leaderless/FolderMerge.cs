@@ -4,12 +4,12 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Gives the cluster the rows of a folder that was set aside, once an operator has renamed it to
-/// <see cref="FolderName"/>. They merge as any replica's rows do, so rows whose tombstones are forgotten return.
+/// Merges the rows of a replica folder that was set aside back into the cluster, once an operator has renamed it to
+/// <see cref="FolderName"/>. They merge like any replica's rows, so deleted rows whose tombstones are forgotten return.
 /// </summary>
 internal sealed partial class FolderMerge(CopyParts parts, Quorums quorums, ILogger logger)
 {
-    /// <summary>The name that asks for it.</summary>
+    /// <summary>The folder name that requests the merge.</summary>
     public const string FolderName = LocalCopy.FolderName + ".merge";
 
     private static readonly TimeSpan _again = TimeSpan.FromSeconds(5);

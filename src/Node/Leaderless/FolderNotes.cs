@@ -1,17 +1,19 @@
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The names of the notes that other classes than <see cref="LocalCopy"/> read and write.</summary>
+/// <summary>
+/// The keys of the metadata entries that classes other than <see cref="LocalCopy"/> store in a replica's folder.
+/// </summary>
 internal static class FolderNotes
 {
-    /// <summary>Of <see cref="AttemptLog"/>.</summary>
+    /// <summary>The announced retries of <see cref="AttemptLog"/>.</summary>
     public static readonly byte[] Repeats = "repeats"u8.ToArray();
 
-    /// <summary>Of <see cref="GivenUpRows"/>.</summary>
+    /// <summary>The losses that <see cref="GivenUpRows"/> has handled.</summary>
     public static readonly byte[] Losses = "losses"u8.ToArray();
 
-    /// <summary>Of <see cref="IsolatedWrites"/>.</summary>
+    /// <summary>The state of <see cref="IsolatedWrites"/>.</summary>
     public static readonly byte[] Isolated = "isolated"u8.ToArray();
 
-    /// <summary>Of <see cref="FolderGuard"/>.</summary>
+    /// <summary>The run in which the cluster was recovered from this folder, for <see cref="FolderGuard"/>.</summary>
     public static readonly byte[] Recovered = "recovered"u8.ToArray();
 }

@@ -3,9 +3,12 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>How far a replica has written. A folder that lacks a mark which it once showed was set back.</summary>
+/// <summary>
+/// A high-water mark: how far a replica has written. Other nodes remember it, so a folder that is behind a mark which
+/// it once reported knows that it was rolled back.
+/// </summary>
 /// <param name="Disk">The replica's id.</param>
-/// <param name="Run">The id that it drew when it was opened. Later runs have higher ones.</param>
+/// <param name="Run">The id that it generated when it was opened. Later runs have higher ones.</param>
 /// <param name="Position">The last entry of its log that changed rows in that run; 0 for none.</param>
 internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 {
@@ -25,11 +28,12 @@ internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 }
 
 /// <summary>
-/// What a frame between replicas says of its sender, behind the facts. Nodes before 0.4.0 neither send nor read it.
+/// What a frame between replicas reports about its sender, after the gossip state. <see cref="FolderGuard"/> checks it.
+/// Nodes before 0.4.0 neither send nor read it.
 /// </summary>
 /// <param name="Node">The sender's name.</param>
 /// <param name="History">The id of its cluster's history.</param>
-/// <param name="Own">Its own mark.</param>
+/// <param name="Own">The sender's own mark.</param>
 /// <param name="Yours">The highest mark that it remembers of the receiver.</param>
 /// <param name="Lineage">The ancestors of the history; null when it knows none.</param>
 internal sealed record FrameSender(string Node, ulong History, FolderMark Own, FolderMark Yours, CopyLineage? Lineage)
@@ -60,7 +64,7 @@ internal sealed record FrameSender(string Node, ulong History, FolderMark Own, F
         writer.Write(bytes);
     }
 
-    /// <summary>Writes some facts, and this behind them.</summary>
+    /// <summary>Encodes a gossip state followed by this.</summary>
     public byte[] EncodeBehind(byte[] facts)
     {
         using var bytes = new MemoryStream(facts.Length + (4 * FolderMark.Length));

@@ -6,16 +6,17 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Keeps the rows of a disk that was given up from the table that has gone on without it. Clients may have deleted
-/// them meanwhile, and no tombstone covers versions that nobody had. The table is blocked here until its rows are in a
-/// file, from which an operator can import them. For any thread.
+/// Handles the return of this node's disk after a table has abandoned it (<c>--accept-loss</c>). Its rows must stay out
+/// of the table: clients may have deleted them meanwhile, and no tombstone covers versions that the other replicas
+/// never had. So the table is blocked on this node until its rows are moved to a file, from which an operator can
+/// import them. Thread-safe.
 /// </summary>
 internal sealed class GivenUpRows(
     LeaderlessOptions options, TableRouter tables, OwnCopy own, Gossip gossip, Layouts layouts)
 {
     private volatile long[]? _settled;
 
-    /// <summary>The losses that name this node, and that its folder has yet to act on.</summary>
+    /// <summary>The losses that name this node, and that its folder has not handled yet.</summary>
     public IEnumerable<AcceptedLoss> Pending =>
         gossip.Facts.Losses.Where(loss => loss.Node == options.Node && !Settled.Contains(loss.Id));
 
@@ -25,25 +26,28 @@ internal sealed class GivenUpRows(
     private long[] Settled =>
         _settled ??= MemoryMarshal.Cast<byte, long>(own.Open().FindNote(FolderNotes.Losses)).ToArray();
 
-    /// <summary>Whether this node must neither show nor send its rows of a table.</summary>
+    /// <summary>Whether this node must neither serve nor send its rows of a table.</summary>
     public bool Blocks(long table) =>
         !gossip.Facts.Losses.IsEmpty && Pending.Any(loss => loss.Table == table && IsOfThisDisk(loss));
 
-    /// <summary>The tables in which a node's disk is given up, although its facts do not show that yet.</summary>
+    /// <summary>
+    /// The tables that have abandoned a node's disk, although the gossip state from that node does not show it yet.
+    /// </summary>
     public long[] UnknownTo(string node, CopyFacts told) => gossip.Facts.Losses.IsEmpty
         ? []
         : [.. gossip.Facts.Losses.Where(loss => loss.Node == node).Except(told.Losses).Select(loss => loss.Table)];
 
-    /// <summary>Acts on the pending losses. One call runs at a time.</summary>
-    /// <param name="emptied">Told of a table whose rows were removed, before it is served again.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <summary>Handles the pending losses. Only one call may run at a time.</summary>
+    /// <param name="emptied">Called for a table whose rows were removed, before it is served again.</param>
+    /// <param name="stop">Cancels the work.</param>
     public async Task SettleAsync(Action<long> emptied, CancellationToken stop)
     {
         foreach (var loss in Pending.ToList())
         {
             if (IsOfThisDisk(loss) && !tables.IsDropped(loss.Table))
             {
-                // The log has yet to bring the table or the layout, or the file has no room.
+                // Try again later if the log has not delivered the table or the layout yet, or there is no space for
+                // the file.
                 if (tables.Leaderless.FirstOrDefault(one => one.Created == loss.Table) is not { } table
                     || (loss.Layout > 0 && !(layouts.Of(loss.Table)?.Version >= loss.Layout))
                     || options.IsDiskLow())
@@ -64,7 +68,10 @@ internal sealed class GivenUpRows(
 
     private bool IsOfThisDisk(AcceptedLoss loss) => loss.Successor != own.Open().Origin;
 
-    /// <summary>A partition that this disk still holds has kept its majority, and with it all deletes.</summary>
+    /// <summary>
+    /// Whether a partition's rows must be set aside. A partition that this disk still owns has kept its majority, and
+    /// with it all deletes.
+    /// </summary>
     private bool IsLost(long partition) => !CopyKey.IsPlaced(partition)
         || (layouts.HoldersOf(partition) is var holders
             && (holders.Own < 0 || (holders.Current & (1ul << holders.Own)) == 0));
@@ -88,7 +95,8 @@ internal sealed class GivenUpRows(
             + "deleted or replaced since");
         foreach (var partition in lost)
         {
-            // A stamp says that the disk has all earlier writes of its origin.
+            // Record the removal first: a stamp promises that the disk has all earlier writes of its origin, which
+            // stops being true.
             await copy.NoteRemovalAsync(partition, gossip.Facts.Generation).ConfigureAwait(false);
             foreach (var page in CopyPage.ReadAll(copy, PlaceRange.Of(partition)))
             {

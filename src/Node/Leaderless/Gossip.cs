@@ -6,8 +6,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Keeps the newest <see cref="CopyFacts"/> of this node's log, its disk and the other copies' frames. Majorities before and after a change
-/// of the members share a copy. So a node whose log is behind hears of the change in an answer, and asks again. For any thread.
+/// Holds the newest <see cref="CopyFacts"/> (the members and the progress of tombstone sweeps), merged from this node's
+/// Raft log, its disk and the frames of other replicas. The majorities before and after a change of members overlap. So
+/// a node whose log is behind learns of the change from a response, and repeats its request. Thread-safe.
 /// </summary>
 internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own)
 {
@@ -19,34 +20,36 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     private volatile FolderNote? _former;
     private ulong _keptHistory;
 
-    /// <summary>The newest facts.</summary>
+    /// <summary>The newest state.</summary>
     public CopyFacts Facts => Newest().Facts;
 
-    /// <summary>The same, for a frame.</summary>
+    /// <summary>The newest state, encoded for a frame.</summary>
     public byte[] Encoded => Newest().Encoded;
 
-    /// <summary>Both, of one moment.</summary>
+    /// <summary>The state and its encoding, read atomically.</summary>
     public (CopyFacts Facts, byte[] Encoded) Current => Newest() is var known ? (known.Facts, known.Encoded) : default;
 
     /// <summary>
-    /// The folder's note, while the history that it names may not be the cluster's. Until <see cref="Adopt"/> neither
-    /// its rows nor its facts count.
+    /// The folder's metadata, while the history that it names may not be the cluster's; otherwise null. Until
+    /// <see cref="Adopt"/>, neither its rows nor its stored state are used.
     /// </summary>
     public FolderNote? FormerHistory => Newest() is not null ? _former : null;
 
-    /// <summary>The nodes that hold the copies.</summary>
+    /// <summary>The current voters and learners.</summary>
     public CopyHolders Holders => Facts.Holders;
 
-    /// <summary>All members, with a vote or not.</summary>
+    /// <summary>The names of all members, voting or not.</summary>
     public ImmutableArray<string> Members => Newest().Members;
 
-    /// <summary>The holders of the tables of all voters.</summary>
+    /// <summary>The replica set of the tables that all voters store.</summary>
     public HolderSet Voters => Newest().Voters;
 
-    /// <summary>Whether the copy is older than this process.</summary>
+    /// <summary>Whether the replica existed before this process started.</summary>
     public bool WasStored => Newest() is not null && _wasStored;
 
-    /// <summary>Whether it is, and it has heard no other copy since the start.</summary>
+    /// <summary>
+    /// Whether the replica existed before this process, and no other replica's frame has arrived since the start.
+    /// </summary>
     public bool IsUnconfirmed => !_hasHeard && WasStored;
 
     /// <summary>Whether a record that was read in a generation may be older than a forgotten tombstone.</summary>
@@ -62,7 +65,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         return generation < (_known ?? Newest()).Facts.LeastGeneration;
     }
 
-    /// <summary>Takes the facts of another copy's frame.</summary>
+    /// <summary>Merges the state from another replica's frame.</summary>
     public void Hear(CopyFacts heard)
     {
         if (!ReferenceEquals(heard, Facts))
@@ -74,9 +77,9 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     }
 
     /// <summary>
-    /// Whether this replica is beyond the horizon of deletes. A generation becomes the least one only when every member
-    /// has it on its disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder
-    /// lacks it too, but is neither complete nor has it got rows from others.
+    /// Whether this replica has missed deletes for good. A generation becomes the minimum only when every member has it
+    /// on disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder lacks it too, but
+    /// is neither complete nor has it received rows from others.
     /// </summary>
     public bool HasMissedDeletes(CopyFacts heard)
     {
@@ -91,7 +94,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
             || (!copy.IsUnheard && copy.Read([], [], 1, 1).Count > 0);
     }
 
-    /// <summary>Has the folder count as one of this history.</summary>
+    /// <summary>Accepts the folder as belonging to this history.</summary>
     /// <param name="keepsFacts">Whether it has tables left, to which its generation applies.</param>
     public void Adopt(bool keepsFacts)
     {
@@ -113,12 +116,12 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         }
     }
 
-    /// <summary>Notes that the cluster goes on without disks that may return.</summary>
-    /// <remarks>A sweep may have told those disks the next generation already.</remarks>
+    /// <summary>Records that the cluster continues without disks that may return.</summary>
+    /// <remarks>It waits two generations, because a sweep may already have sent those disks the next one.</remarks>
     public void ExpectReturningRows(params IEnumerable<AcceptedLoss> losses) =>
         Raise(Facts with { LossUntil = Facts.Generation + 2, Losses = [.. losses] });
 
-    /// <summary>Takes those of some facts that are greater.</summary>
+    /// <summary>Merges a state, keeping the greater of each value.</summary>
     public void Raise(CopyFacts facts)
     {
         lock (_gate)
@@ -137,7 +140,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         }
     }
 
-    /// <summary>Completes when the facts are on the disk, behind every write that was admitted under older ones.</summary>
+    /// <summary>Completes when the state is on disk, after every write that was accepted under an older one.</summary>
     public async ValueTask KeepAsync()
     {
         var known = Newest();
@@ -146,7 +149,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
             return;
         }
 
-        // The id of the history reaches an empty node with the log, which may be after its first note.
+        // An empty node learns the history's id from the log, which may be after it first stored the state.
         var history = holders.HistoryId;
         if (!ReferenceEquals(known, _kept) || history != _keptHistory)
         {
@@ -164,7 +167,7 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
     }
 
     /// <summary>
-    /// Completes when the folder names its history. Rows in a folder without that name would outlive a recovery that
+    /// Completes when the folder has stored the id of its history. Without it, its rows would outlive a recovery that
     /// has lost their table.
     /// </summary>
     public ValueTask KeepHistoryAsync() =>
@@ -198,7 +201,9 @@ internal sealed class Gossip(LeaderlessOptions options, ICopyHolders holders, Ta
         return note.Facts;
     }
 
-    /// <summary>Goes on from an earlier process. The log may not have the drops yet that the folder knows.</summary>
+    /// <summary>
+    /// Continues from an earlier process. The folder may know of dropped tables that the log has not delivered yet.
+    /// </summary>
     private void Resume()
     {
         _wasStored = true;

@@ -2,9 +2,14 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Hinted hand-off: brings rows to a copy that missed their writes, as soon as it answers. Each such copy has a task of its own.</summary>
-/// <param name="parts">This node's copy, and the ways to the others.</param>
-/// <param name="overflowed">Told of a node that lacks more than hints can say.</param>
+/// <summary>
+/// Hinted handoff: remembers which writes another replica has missed, and sends it those rows as soon as it responds
+/// again. Each such replica has its own task.
+/// </summary>
+/// <param name="parts">This node's replica, and the connections to the others.</param>
+/// <param name="overflowed">
+/// Called for a node whose hints have overflowed or were lost, so that a comparison must repair it.
+/// </param>
 internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsyncDisposable
 {
     private const int MostAtOnce = 1000;
@@ -16,7 +21,7 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
     private readonly Lock _gate = new();
     private readonly Dictionary<string, (Hints Hints, Task Running)> _nodes = new(StringComparer.Ordinal);
 
-    /// <summary>How many rows wait, by the node that lacks them.</summary>
+    /// <summary>The number of pending hints for each node.</summary>
     public IReadOnlyDictionary<string, int> Waiting
     {
         get
@@ -28,7 +33,10 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
         }
     }
 
-    /// <summary>Notes that a node missed a write. A node that is no holder keeps the row now.</summary>
+    /// <summary>
+    /// Records that a node missed a write. Unless <paramref name="isKeptHere"/>, this node also stores the row now, to
+    /// send it later.
+    /// </summary>
     public void Miss(string node, in CopyRequest write, bool isKeptHere)
     {
         if (node == parts.Options.Node || !parts.Gossip.Members.Contains(node))
@@ -87,7 +95,7 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
         {
             for (var answers = false; !IsDone(node, hints);)
             {
-                // One row finds out whether the node is back.
+                // While the node does not respond, a single row probes whether it is back.
                 await Task.Delay(answers ? TimeSpan.Zero : _pause, parts.Time, _stopping.Token).ConfigureAwait(false);
                 var places = hints.Take(answers ? MostAtOnce : 1);
                 var brought = await BringAsync(node, places).ConfigureAwait(false);
@@ -100,11 +108,11 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {
-            // The node stops. It compares its copy with the others when it is back.
+            // This node is stopping. It compares its replica with the others when it restarts.
         }
         catch
         {
-            // The hints that were under way are lost, so a comparison must find their rows.
+            // The hints in flight are lost, so a comparison must find their rows.
             overflowed(node);
             throw;
         }
@@ -119,7 +127,7 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
         }
     }
 
-    /// <returns>How many of the first places need no hint any more.</returns>
+    /// <returns>How many of the leading keys no longer need a hint.</returns>
     private async Task<int> BringAsync(string node, List<byte[]> places)
     {
         var copy = parts.Own.Open();

@@ -1,13 +1,14 @@
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The rows that another copy lacks: only their places, so a row that is written a thousand times is one hint. They are in memory alone;
-/// a comparison finds what a crash loses, or what is too much. For any thread.
+/// The queue of rows that another replica has missed, for <see cref="HandOff"/>. It holds only their keys, so a row
+/// that is written a thousand times is one hint. It is only in memory: a comparison repairs what a crash loses, or what
+/// does not fit. Thread-safe.
 /// </summary>
-/// <param name="mostBytes">The most memory that they may take.</param>
+/// <param name="mostBytes">The memory limit.</param>
 internal sealed class Hints(long mostBytes = 16 << 20)
 {
-    /// <summary>About what a hint takes beside its place.</summary>
+    /// <summary>The approximate memory of a hint, apart from its key.</summary>
     private const int Overhead = 56;
 
     private readonly Lock _gate = new();
@@ -16,7 +17,7 @@ internal sealed class Hints(long mostBytes = 16 << 20)
     private long _bytes;
     private int _taken;
 
-    /// <summary>How many there are, those under way included.</summary>
+    /// <summary>The number of hints, including those in flight.</summary>
     public int Count
     {
         get
@@ -28,7 +29,7 @@ internal sealed class Hints(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>Notes a row.</summary>
+    /// <summary>Adds a hint for a row.</summary>
     /// <returns>False when there are too many already.</returns>
     public bool Add(byte[] place)
     {
@@ -44,7 +45,10 @@ internal sealed class Hints(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>Takes the oldest out, before their rows are read: a write that is missed meanwhile becomes a new hint.</summary>
+    /// <summary>
+    /// Removes the oldest hints. Call it before reading their rows, so that a write that is missed meanwhile becomes a
+    /// new hint.
+    /// </summary>
     public List<byte[]> Take(int most)
     {
         lock (_gate)
@@ -62,8 +66,8 @@ internal sealed class Hints(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>Ends a delivery, and takes back the hints that it left.</summary>
-    /// <returns>False when there was no room for one.</returns>
+    /// <summary>Ends a delivery, and puts back the hints that were not delivered.</summary>
+    /// <returns>False if one did not fit.</returns>
     public bool Return(List<byte[]> left)
     {
         lock (_gate)

@@ -8,17 +8,20 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Waits for the answers of copies. Its methods are called on any thread, and must not block.</summary>
+/// <summary>Receives the responses of replicas. Its methods are called on any thread, and must not block.</summary>
 internal interface ICopyWaiter
 {
-    /// <summary>Takes a copy's answer; null when none will come.</summary>
+    /// <summary>Receives a replica's response; null when none will come.</summary>
     void Take(int copy, CopyAnswer? answer);
 
-    /// <summary>A copy is slow, or even seems down. Its answer may still come.</summary>
+    /// <summary>Reports that a replica is slow, or seems down. Its response may still come.</summary>
     void Delay(int copy, bool isDown);
 }
 
-/// <summary>The requests for one other copy on one channel. One frame is under way at a time, and what comes meanwhile shares the next.</summary>
+/// <summary>
+/// Batches the requests to one other replica on one channel. Only one frame is in flight at a time, and the requests
+/// that arrive meanwhile share the next frame.
+/// </summary>
 internal sealed class HolderQueue
 {
     private const int MostPerFrame = 4 << 20;
@@ -26,19 +29,26 @@ internal sealed class HolderQueue
 
     private const int MostWaiting = 64 << 20;
 
-    /// <summary>It reserves in such steps, and nothing for the first, so short requests never ask the budget.</summary>
+    /// <summary>
+    /// Memory is reserved in steps of this size, and the first is free, so small requests never touch the budget.
+    /// </summary>
     private const int MemoryStep = 256 << 10;
 
-    /// <summary>After a failure requests wait for so long, and are tried together: each attempt costs more than a request.</summary>
+    /// <summary>
+    /// After a failure, requests wait this long and are then tried together, because each attempt costs more than a
+    /// request.
+    /// </summary>
     private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>A frame that takes longer than this is late, and other copies are asked too.</summary>
+    /// <summary>A frame that takes longer than this is late, and the waiters turn to other replicas too.</summary>
     private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>How long a write that no client waits for stays here, so that more share its frame and its sync.</summary>
+    /// <summary>
+    /// How long a write that no client waits for is delayed, so that more writes share its frame and its sync.
+    /// </summary>
     private static readonly TimeSpan _linger = TimeSpan.FromMilliseconds(4);
 
-    /// <summary>How long a failure says something about the other node.</summary>
+    /// <summary>How long the other node counts as down after a failure.</summary>
     private static readonly TimeSpan _remembered = TimeSpan.FromSeconds(5);
 
     private readonly string _to;
@@ -53,7 +63,9 @@ internal sealed class HolderQueue
     private readonly Lock _gate = new();
     private readonly Queue<Pending> _waiting = new();
 
-    /// <summary>Records stay here after their request has ended, and has given its own reservation back.</summary>
+    /// <summary>
+    /// Covers the queued records, which may stay after their request has ended and released its own reservation.
+    /// </summary>
     private readonly Reservation _memory;
     private List<Pending>? _underWay;
     private long _waitingBytes;
@@ -62,7 +74,7 @@ internal sealed class HolderQueue
     private volatile bool _isLate;
     private long _failedAt;
 
-    /// <summary>Makes the queue to a node.</summary>
+    /// <summary>Creates the queue to a node.</summary>
     public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, FolderGuard guard, TableRouter tables,
         Layouts layouts, TimeProvider time, MemoryBudget memory)
     {
@@ -75,17 +87,19 @@ internal sealed class HolderQueue
         _watch = time.CreateTimer(_ => TellDelay(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Whether the last attempt failed, a short while ago.</summary>
+    /// <summary>Whether the last attempt failed recently.</summary>
     public bool IsDown => Volatile.Read(ref _failedAt) is not 0 and var at && _time.GetElapsedTime(at) < _remembered;
 
-    /// <summary>Whether an answer is likely to come soon.</summary>
+    /// <summary>Whether a response is likely to come soon.</summary>
     public bool IsWell => !_isLate && !IsDown;
 
-    /// <summary>Asks.</summary>
+    /// <summary>Queues a request.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="waiter">Takes the answer.</param>
-    /// <param name="copy">The number by which the waiter knows this copy.</param>
-    /// <param name="isUrgent">Whether somebody waits for this very answer.</param>
+    /// <param name="waiter">Receives the response.</param>
+    /// <param name="copy">The index by which the waiter knows this replica.</param>
+    /// <param name="isUrgent">
+    /// Whether a caller is waiting for this response. Otherwise the request may be delayed.
+    /// </param>
     public void Ask(in CopyRequest request, ICopyWaiter waiter, int copy, bool isUrgent = true)
     {
         List<Pending>? taken = null;
@@ -97,7 +111,7 @@ internal sealed class HolderQueue
             {
                 Enqueue(new Pending(request, waiter, copy));
                 _isDue |= isUrgent && !IsDown;
-                taken = Take();
+                taken = DequeueFrame();
             }
         }
 
@@ -133,14 +147,16 @@ internal sealed class HolderQueue
         lock (_gate)
         {
             (_isTimed, _isDue) = (false, _waiting.Count > 0);
-            taken = Take();
+            taken = DequeueFrame();
         }
 
         Send(taken);
     }
 
-    /// <summary>The next frame's requests, if it is to go now. Called under the lock.</summary>
-    private List<Pending>? Take()
+    /// <summary>
+    /// Dequeues the next frame's requests if it should be sent now; otherwise null. Called under the lock.
+    /// </summary>
+    private List<Pending>? DequeueFrame()
     {
         if (_waiting.Count > 0 && !_isDue && !_isTimed)
         {
@@ -181,7 +197,7 @@ internal sealed class HolderQueue
         var answers = await TryAsync(taken, seconds: wasDown ? 2 : 1).ConfigureAwait(false);
         if (answers is null && !wasDown)
         {
-            // The connection may have been an old one, or this machine stood still. Every request can be repeated.
+            // The connection may have been stale, or this machine was paused. Every request is safe to retry.
             TellDelay();
             answers = await TryAsync(taken, seconds: 2).ConfigureAwait(false);
         }
@@ -213,7 +229,7 @@ internal sealed class HolderQueue
                 var requests = taken.ConvertAll(static pending => pending.Request);
                 _layouts.AddQuestions(requests);
                 var frame = CopyFrames.Ask(_guard.EncodeFor(_to), requests);
-                // No client waits for a comparison, whose answers may be long.
+                // No client waits for a comparison, whose responses may be long.
                 var limit = TimeSpan.FromSeconds((seconds * (_channel == PeerChannel.CopyComparisons ? 3 : 1)) + (frame.Length >> 20));
                 (var facts, answers) = await link.AskCopyAsync(
                     _channel, frame, body => CopyFrames.ReadAnswer(body, requests.Count), limit, CancellationToken.None)
@@ -246,14 +262,15 @@ internal sealed class HolderQueue
                 }
             }
 
-            // One frame's worth gets an attempt of its own, for the node may be back. More would pile up while it is silent.
+            // After a failure, keep one frame's worth for another attempt, because the node may be back. Fail the rest,
+            // which would pile up.
             while (answers is null && _waiting.Count > 1 && (_waiting.Count > MostRequests || _waitingBytes > MostPerFrame))
             {
                 taken.Add(_waiting.Dequeue());
                 AddWaiting(-taken[^1].Request.Length);
             }
 
-            return Take();
+            return DequeueFrame();
         }
     }
 

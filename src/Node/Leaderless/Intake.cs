@@ -2,17 +2,20 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The merge of one record into this node's copy. The copy's writer decides it, so nothing comes between check and write.</summary>
+/// <summary>
+/// Merges one incoming record into this node's replica, or rejects it because it is outdated or the disk is low. The
+/// decision runs on the replica's writer, so nothing can come between the check and the write.
+/// </summary>
 /// <param name="request">The write.</param>
-/// <param name="parts">Know which records are too old, and whether the disk is low.</param>
+/// <param name="parts">Tells which records are outdated, and whether the disk is low.</param>
 internal sealed class Intake(CopyRequest request, CopyParts parts)
 {
     private static readonly CopyAnswer _gone = CopyAnswer.Refuse(CopyRefusal.TableGone);
 
-    /// <summary>The answer, once the copy has written.</summary>
+    /// <summary>The response, which is valid once the write has run.</summary>
     public CopyAnswer Answer { get; private set; } = _gone;
 
-    /// <summary>The change for the copy.</summary>
+    /// <summary>The change to pass to the replica.</summary>
     public CopyWrite Write => new(request.Place, Merge);
 
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> kept)
@@ -25,8 +28,8 @@ internal sealed class Intake(CopyRequest request, CopyParts parts)
     }
 
     /// <summary>
-    /// A low disk takes what leads to room: shorter records, deletes and expired rows. The sweep needs those
-    /// everywhere. It also takes what a read must spread, while enough of its reserve is left.
+    /// A low disk still accepts what frees space: shorter records, deletes and expired rows. The sweep needs those on
+    /// every replica. It also accepts read repairs, while enough of its reserve is left.
     /// </summary>
     private bool LacksRoom(ReadOnlyMemory<byte> kept, ReadOnlyMemory<byte> merged) =>
         merged.Length >= kept.Length && !merged.Equals(kept) && parts.Options.IsDiskLow()

@@ -4,17 +4,18 @@ using System.Runtime.InteropServices;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The tables in which this node has acknowledged writes that no majority took. Their drop may be older than those
-/// writes, so the node saves them when it learns of it. For any thread.
+/// Tracks the tables in which this node has acknowledged writes that reached no majority, as <c>w=1</c> allows. An
+/// isolated node may do that after the table was already dropped. So when it learns of the drop, it saves those rows to
+/// a file instead of discarding them. Thread-safe.
 /// </summary>
 internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
 {
     private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(own.Open()));
     private volatile bool _isChanged;
 
-    /// <summary>Notes a write that too few replicas took.</summary>
-    /// <param name="table">The revision that made its table.</param>
-    /// <param name="time">A time that is not after its stamp.</param>
+    /// <summary>Records a write that reached too few replicas.</summary>
+    /// <param name="table">The table's id: the revision that created it.</param>
+    /// <param name="time">A time that is no later than the write's stamp.</param>
     public void Add(long table, long time)
     {
         if (!_since.Value.TryGetValue(table, out var since) || time < since)
@@ -24,7 +25,7 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
         }
     }
 
-    /// <summary>Notes that a majority still had a table at a time, so that earlier writes preceded its drop.</summary>
+    /// <summary>Records that a majority still had a table at a time, so earlier writes preceded any drop.</summary>
     public void Confirm(long table, long time)
     {
         if (_since.Value.TryGetValue(table, out var since) && since < time && _since.Value.TryRemove(table, out _))
@@ -33,7 +34,7 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
         }
     }
 
-    /// <summary>Saves those writes of a table that is gone.</summary>
+    /// <summary>Saves the isolated writes of a dropped table to a file.</summary>
     public void SaveDropped(long table)
     {
         if (!_since.Value.TryRemove(table, out var since))
@@ -50,12 +51,12 @@ internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
         }
         catch (IOException failed)
         {
-            // A drop is how a low disk gets room, so it must not wait for any.
+            // A drop is how a low disk frees space, so it must not wait for free space.
             LogUnsaved(logger, reason, failed.Message);
         }
     }
 
-    /// <summary>Writes them to the folder.</summary>
+    /// <summary>Stores the tracked tables in the folder, if they have changed.</summary>
     public Task KeepAsync()
     {
         if (!_isChanged)

@@ -8,12 +8,13 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// What a node does for tables without a leader: it keeps a copy, answers the other copies, and serves requests. It opens no folder and
-/// starts no thread before there is such a table.
+/// Builds and owns everything that a node needs for tables without a leader: its replica, the server for other
+/// replicas' requests, the quorum reads and writes, and the background jobs. It opens no folder and starts no thread
+/// until such a table exists.
 /// </summary>
 internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
 {
-    /// <summary>How long a node that stops waits for its last writes to reach the others.</summary>
+    /// <summary>How long a stopping node waits for its last writes to reach the others.</summary>
     private static readonly TimeSpan _farewell = TimeSpan.FromMilliseconds(300);
 
     private readonly ICopyHolders _holders;
@@ -27,10 +28,10 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     private readonly PartitionJobs _jobs;
     private readonly LeavingGate _leaving;
 
-    /// <summary>Makes one.</summary>
+    /// <summary>Creates the components, and starts the background loop.</summary>
     /// <param name="options">The settings.</param>
-    /// <param name="holders">The nodes that hold the copies.</param>
-    /// <param name="store">The rows that define the tables.</param>
+    /// <param name="holders">The members that store replicas, and the connections to them.</param>
+    /// <param name="store">The state machine, which has the table definitions.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">Where it logs.</param>
     public LeaderlessNode(LeaderlessOptions options, ICopyHolders holders, IStateMachine store, TimeProvider time, ILogger logger)
@@ -68,22 +69,22 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         _keeper.Start();
     }
 
-    /// <summary>How many copies a row has in a table of all voters.</summary>
+    /// <summary>How many replicas a row has in a table that all voters store.</summary>
     public int Copies => _holders.Holders.Nodes.Length;
 
-    /// <summary>Where the partitions of placed tables are.</summary>
+    /// <summary>Shows and changes which members own the partitions of placed tables.</summary>
     public Placement Placement { get; }
 
-    /// <summary>Hands back the rows of partitions that this node does not hold.</summary>
+    /// <summary>Delivers the rows of partitions that this node does not own.</summary>
     public Strays Strays { get; }
 
-    /// <summary>Forgets tombstones.</summary>
+    /// <summary>Removes tombstones that are no longer needed.</summary>
     public TombstoneSweep Sweep { get; }
 
-    /// <summary>Gives room back.</summary>
+    /// <summary>Reclaims disk space.</summary>
     public CopyRoom Room { get; }
 
-    /// <summary>How long ago this copy was compared with each other one.</summary>
+    /// <summary>The time since this replica was last compared with each other one.</summary>
     public IEnumerable<(string Node, TimeSpan Age)> Compared
     {
         get
@@ -99,28 +100,28 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     /// <summary>Which tables have no leader.</summary>
     public TableRouter Tables { get; }
 
-    /// <summary>This node's copy of them.</summary>
+    /// <summary>This node's replica of those tables.</summary>
     public OwnCopy Own => _own;
 
-    /// <summary>Their rows.</summary>
+    /// <summary>Reads and writes single rows.</summary>
     public LeaderlessRows Rows { get; }
 
-    /// <summary>Lists of their rows.</summary>
+    /// <summary>Reads ranges of rows.</summary>
     public RowPages Pages { get; }
 
-    /// <summary>What each node has of them.</summary>
+    /// <summary>The operators' commands on all replicas.</summary>
     public CopySurvey Survey { get; }
 
-    /// <summary>Waits until the other copies know of a drop.</summary>
+    /// <summary>Waits until the other replicas know of a drop.</summary>
     public DropBarrier Drops => new(_parts);
 
-    /// <summary>The memory for long records.</summary>
+    /// <summary>The memory budget for large records.</summary>
     public MemoryBudget Memory => _parts.Memory;
 
-    /// <summary>What it counts.</summary>
+    /// <summary>The counters.</summary>
     public CopyMeasures Measures => _parts.Measures;
 
-    /// <summary>How many tables its own copy has that lack rows which it acknowledged.</summary>
+    /// <summary>How many tables of this node's replica may lack rows that it acknowledged.</summary>
     public int Incomplete => Tables.Leaderless.Count > 0 && _own.Current is not null
         && _parts.Gossip.FormerHistory is not null ? Tables.Leaderless.Count : Unfilled;
 
@@ -131,15 +132,15 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     /// <summary>The files in its data folder with rows that it has set aside.</summary>
     public string[] LostFiles => _own.Lost.Files;
 
-    /// <summary>How many rows of its own copy have several versions.</summary>
+    /// <summary>How many rows of this node's replica have several versions.</summary>
     public int OpenConflicts => _own.Current?.Several.Count ?? 0;
 
-    /// <summary>How often a row came to have several versions, in tables with a rule.</summary>
+    /// <summary>How often a row has acquired several versions, in the tables with this conflict rule.</summary>
     public long FoundConflicts(ConflictRule rule) => _own.Current is { } copy
         ? Tables.Leaderless.Where(table => table.Definition.Conflicts == rule).Sum(table => copy.Several.FoundIn(table.Created))
         : 0;
 
-    /// <summary>How many rows wait for a node that did not answer, by its name.</summary>
+    /// <summary>The number of pending hints for each node.</summary>
     public IReadOnlyDictionary<string, int> Waiting => _handOff.Waiting;
 
     /// <inheritdoc/>
@@ -185,11 +186,11 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         await _own.DisposeAsync();
     }
 
-    /// <summary>Gets the rows of all tables without a leader ready for a backup.</summary>
-    /// <param name="isLocal">Whether fewer copies than a majority will do.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <summary>Starts reading the rows of all tables without a leader for a backup.</summary>
+    /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
+    /// <param name="stop">Cancels the wait.</param>
     /// <returns>Null when there are no such tables.</returns>
-    /// <exception cref="IOException">Too few copies answer.</exception>
+    /// <exception cref="IOException">Too few replicas respond.</exception>
     public Task<ICopyRows?> GatherAsync(bool isLocal, CancellationToken stop) =>
         CopyBackup.BeginAsync(_parts, Pages, _server, isLocal, stop);
 

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <content>Why a write is not made, once the copies have told the row.</content>
+/// <content>The checks that reject a write after its read phase.</content>
 internal sealed partial class LeaderlessRows
 {
     private RowOutcome.Superseded? RefuseSuperseded(QuorumRecords gathered, RowOptions options) =>
@@ -35,14 +35,15 @@ internal sealed partial class LeaderlessRows
 
         if (write.Replaced is not { } seen)
         {
-            // One of the open versions may be this write's own, and then "nothing was done" would be wrong.
+            // One of the open versions may come from an earlier attempt of this write, and then "nothing was done"
+            // would be wrong.
             return live > 1 && (write.Wanted.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
                 && !write.MayFollowItself(isThere: true, hasChanged: false)
                 ? new RowOutcome.ConflictOpen(live)
                 : null;
         }
 
-        // Such a context would replace writes that are yet to come.
+        // A context from the far future would replace writes that have not happened yet.
         if (Tombstones.Latest(seen) is var latest && latest > Tombstones.Latest(row.Seen)
             && parts.Clock.IsFarAhead(latest))
         {
@@ -53,13 +54,15 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Whether a reader was shown writes of a merged row that are not here, and that can't be forgotten ones.
+    /// Whether the client's context covers writes of a merged row that were not read now, and that are too recent to be
+    /// forgotten tombstones.
     /// </summary>
     private bool IsBehind(RowVersions row, ReadContext? read) => read is not null && !row.Seen.Covers(read.Seen)
         && Tombstones.Latest(read.Seen) > parts.Gossip.Facts.Floor;
 
     /// <summary>
-    /// Whether a repeat could undo a write that followed its first attempt. It can't if the row is as it wants it.
+    /// Whether a retry could undo a write that followed its first attempt. It can't if the row already has the
+    /// requested state.
     /// </summary>
     private bool MayUndo(WantedWrite wanted, RowVersions row, ReadOnlySpan<byte> record)
     {

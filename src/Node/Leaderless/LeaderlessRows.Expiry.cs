@@ -6,13 +6,13 @@ namespace RaftCluster.Node.Leaderless;
 /// <content>Moving a row's expiry.</content>
 internal sealed partial class LeaderlessRows
 {
-    /// <summary>Gives a row another expiry, and writes no value.</summary>
+    /// <summary>Changes when a row expires, without writing a value.</summary>
     /// <param name="table">Its table.</param>
     /// <param name="key">Its key.</param>
-    /// <param name="ttlMs">How long it is to be there from now on; 0 for ever.</param>
-    /// <param name="options">The copies that it must reach.</param>
-    /// <param name="repetition">What the client knows of earlier attempts; null when it says nothing.</param>
-    /// <param name="cancellation">Ends the wait.</param>
+    /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
+    /// <param name="options">The quorum options.</param>
+    /// <param name="repetition">What the client reports about earlier attempts; null if it reports nothing.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
         Table table, byte[] key, long ttlMs, RowOptions options, Repetition? repetition,
         CancellationToken cancellation)

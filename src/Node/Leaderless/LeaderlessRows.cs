@@ -6,16 +6,18 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Reads and writes single rows of leaderless tables through quorums. A write asks copies for the newest stamp first, and takes a later one;
-/// a read that finds copies unequal has the newest version kept by a majority before it answers. So with majorities each row is
-/// linearizable, whatever the clocks say.
+/// Coordinates the reads and writes of single rows in tables without a leader, as in the ABD register algorithm. A
+/// write first reads the row from a quorum, stamps the new version later than any that it found, and then writes it to
+/// a quorum. A read queries a quorum, and if the replicas differ, writes the newest version back to a majority before
+/// it responds. So with majority quorums each row is linearizable, whatever the clocks say.
 /// </summary>
 internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, Transition transition)
 {
+    // A random id of this process, which OriginOf mixes into the origin after a possible rollback.
     private readonly ulong _start = (ulong)parts.Options.Machine.NextId();
     private readonly RepeatAnnouncement _repeats = new(parts);
 
-    /// <summary>The most versions of a row that writes may make.</summary>
+    /// <summary>The maximum number of concurrent versions that writes may give a row.</summary>
     public const int MostVersions = 32;
 
     /// <summary>Reads a row.</summary>
@@ -30,7 +32,8 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
             return parts.Measures.Count(beyond);
         }
 
-        // A leaving voter may be the last to hear that it has lost its vote, and gets no more writes.
+        // A voter that is losing its vote may be the last to know, and then gets no more writes. So it also reads
+        // another replica.
         options = options.In(table);
         options = options.R == 1 && !Partitions.ArePlaced(table) && all.Own >= 0 && transition.IsWanted(all)
             ? new RowOptions(R: 2, Sloppy: true)
@@ -51,9 +54,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     /// <summary>Writes a row.</summary>
     /// <param name="table">Its table.</param>
     /// <param name="key">Its key.</param>
-    /// <param name="wanted">What is to become of it.</param>
-    /// <param name="options">The copies that it must reach.</param>
-    /// <param name="cancellation">Ends the wait.</param>
+    /// <param name="wanted">The requested change.</param>
+    /// <param name="options">The quorum options.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<RowOutcome> WriteAsync(
         Table table, byte[] key, WantedWrite wanted, RowOptions options, CancellationToken cancellation)
     {
@@ -76,11 +79,12 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
             write = write with { Wanted = wanted with { Repetition = known } };
         }
 
-        // A write that is held up from here on must lose to those that overtake it.
+        // If this write stalls from here on, it must lose to the writes that overtake it.
         write = write with { BeganAt = parts.Clock.Now };
         var stated = table.Definition.Conflicts == ConflictRule.Merge ? wanted.MergedLength : 0;
         using var share = new RecordReservation(
             parts.Memory, table.Definition.Conflicts, copy.LengthOf(place) + stated);
+        // Phase 1: read the row from a quorum, to learn the versions that this write must supersede.
         if (await GatherAsync(copy, place, options, isWrite: true, share, cancellation).ConfigureAwait(false)
             is not { } gathered)
         {
@@ -105,7 +109,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         if (readable is null && wanted.Steps is not null)
         {
-            // Steps build on the row. Defaults in its place would reset its sums unsaid.
+            // Steps modify the stored row. Starting from defaults instead would silently reset its sums.
             var tooFew = await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false);
             return parts.Measures.Count(tooFew ?? new RowOutcome.Unreadable());
         }
@@ -120,8 +124,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
             && row.Versions.All(static one => one.IsDelete)
             && !(table.Definition.Conflicts == ConflictRule.Newest && parts.Gossip.Facts.MayRowsReturn))
         {
-            // As a read: nobody may find the row after this. A tombstone is needed if a copy that was not asked or a
-            // lost disk may have the row, or if it has expired by this clock, which may be fast.
+            // The row is already deleted, so finish like a read: no later read may find it. A new tombstone is needed
+            // instead if a replica that was not read or a lost disk may have the row, or if it has only expired by this
+            // clock, which may be fast.
             return parts.Measures.Count(await RepairAsync(copy, place, gathered, cancellation).ConfigureAwait(false) ?? new RowOutcome.Absent());
         }
 
@@ -133,6 +138,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
             return parts.Measures.Count(stamped.Refusal);
         }
 
+        // Phase 2: write the new record to a quorum.
         var (unconfirmed, copies, isEnough) = await SpreadAsync(
             table, place, stamped.Record, gathered, options, cancellation).ConfigureAwait(false);
         _repeats.WarnIfSuperseded(table.Name, options.Attempt);
@@ -150,7 +156,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     private static RowOutcome.TooFewCopies? TooFew(QuorumRecords gathered) =>
         gathered.IsEnough ? null : TooFew(gathered.Answered, gathered.Quorum);
 
-    /// <summary>A write asks no more than a majority at first, but it needs as many copies as its w says.</summary>
+    /// <summary>
+    /// A write reads from at most a majority, but the error reports as many replicas as its w requires.
+    /// </summary>
     private static RowOutcome.TooFewCopies? TooFewToWrite(QuorumRecords gathered, RowOptions options) =>
         gathered.IsEnough ? null : TooFew(gathered.Answered, options.QuorumOf(gathered.Quorum.All, isWrite: true));
 
@@ -180,7 +188,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         };
     }
 
-    /// <summary>Asks the copies once there is memory for their records; null when there was none in time.</summary>
+    /// <summary>
+    /// Reads the row from a quorum, once there is memory for its records; null if the wait for memory times out.
+    /// </summary>
     private async ValueTask<QuorumRecords?> GatherAsync(
         LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordReservation share,
         CancellationToken cancellation)
@@ -198,7 +208,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         return null;
     }
 
-    /// <summary>The row with what all copies within reach have; null when it can't be read.</summary>
+    /// <summary>Reads the row from all reachable replicas; null if the merged record is unreadable.</summary>
     private async ValueTask<RowVersions?> GatherAllAsync(
         LocalCopy copy, byte[] place, QuorumRecords gathered, RecordReservation share, CancellationToken cancellation)
     {
@@ -208,9 +218,8 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         return CopyRecord.TryRead(CopyRecord.Merge(gathered.Merged, all.Merged));
     }
 
-    /// <summary>Has the copies keep a row's new record.</summary>
-    /// <returns>The outcome if too few have it; the disks that have it; and whether those are as many as were asked
-    /// for.</returns>
+    /// <summary>Writes a row's new record to the replicas.</summary>
+    /// <returns>The error if too few stored it; how many stored it; and whether that is the full quorum.</returns>
     private async ValueTask<(RowOutcome? Unconfirmed, CopyCount Copies, bool IsEnough)> SpreadAsync(
         Table table, byte[] place, ReadOnlyMemory<byte> record, QuorumRecords gathered, RowOptions options,
         CancellationToken cancellation)
@@ -227,7 +236,7 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
 
         if (spread.Having < quorum.All.Majority && parts.Tables.IsDropped(table.Created))
         {
-            // The drop may be older than this write, and the copies that took it only lag.
+            // The drop may be older than this write, and the replicas that accepted it may only be lagging.
             spread = new Spread(quorum, 0, IsReached: false);
         }
 
@@ -242,8 +251,9 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     }
 
     /// <summary>
-    /// Stamps a write with this copy's id, and has it on this disk before others hear of it: a stamp says that all earlier writes of the row
-    /// with that id were seen. A learner keeps the rows that it writes for the same reason.
+    /// Adds a version that is stamped with this replica's origin (its id in version vectors), and stores it locally
+    /// before sending it. A stamp promises that its origin has all of its own earlier writes of the row. For the same
+    /// reason, a learner keeps the rows that it writes.
     /// </summary>
     private async ValueTask<Stamped> AddVersionAsync(
         LocalCopy copy, byte[] place, QuorumRecords gathered, RowVersions known, VersionedWrite write,
@@ -270,14 +280,17 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     }
 
     /// <summary>
-    /// Under the id of a copy that was set back, a write would claim to have seen what the copy has lost. A majority
-    /// does not rule that out, since this copy is part of it. Each id stays in the row for good, so no other case gets
-    /// a new one.
+    /// The origin for a new stamp. If this replica may have been rolled back, it uses a different one, or the write
+    /// would claim to have seen writes that were lost. A majority read does not rule that out, because this replica is
+    /// part of it. Each origin stays in the row forever, so no other case gets a new one.
     /// </summary>
     private ulong OriginOf(LocalCopy copy, byte[] place) =>
         copy.OriginOf(CopyKey.PartitionOf(place)) ^ (parts.Witnesses.MayBeSetBack ? _start : 0);
 
-    /// <summary>This node is about to lose its vote, so a write must not stay on its disk alone.</summary>
+    /// <summary>
+    /// Sends a write to a second replica. This node is about to lose its vote, so the write must not stay only on its
+    /// disk.
+    /// </summary>
     private async ValueTask<int> PassOnAsync(LocalCopy copy, CopyRequest request, CancellationToken cancellation)
     {
         var (_, having, _, _) = await quorums.SpreadAsync(
@@ -290,7 +303,10 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         return Math.Max(having, 1);
     }
 
-    /// <summary>Read repair: has what was found kept by those that lack it, before the answer if a later read must not show less.</summary>
+    /// <summary>
+    /// Read repair: writes the merged record to the replicas that lack it. A majority read waits for that, so that no
+    /// later read can return an older value.
+    /// </summary>
     private async ValueTask<RowOutcome?> RepairAsync(LocalCopy copy, byte[] place, QuorumRecords gathered, CancellationToken cancellation)
     {
         if (gathered.AreEqual)

@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <content>The notes by which a folder that was set back is noticed, and those of drops.</content>
+/// <content>
+/// The metadata that detects a rollback of the folder, and the list of dropped tables. Each opening of the folder is a
+/// run. Other nodes remember this replica's <see cref="FolderMark"/>, and send it back to be checked.
+/// </content>
 internal sealed partial class LocalCopy
 {
     private const int MaxRuns = 32;
@@ -15,35 +18,41 @@ internal sealed partial class LocalCopy
     private static readonly byte[] _unheardName = "unheard"u8.ToArray();
     private static readonly byte[] _droppedName = "dropped"u8.ToArray();
 
-    /// <summary>The last times that the folder was opened, the oldest first.</summary>
+    /// <summary>The most recent runs, oldest first.</summary>
     private FolderRun[] _runs = [];
     private long _written;
 
-    /// <summary>Above the ids of all runs that this node's earlier disks had.</summary>
+    /// <summary>A run id above those of all runs of this node's earlier disks.</summary>
     private ulong _born;
 
-    /// <summary>How far it has written. All of that is on the disk.</summary>
+    /// <summary>How far this replica has written. All of that is on disk.</summary>
     public FolderMark Mark => new(Origin, _runs[^1].Id, Volatile.Read(ref _written));
 
-    /// <summary>The note of <see cref="NoteMarksAsync"/>.</summary>
+    /// <summary>The other members' marks, as <see cref="NoteMarksAsync"/> stored them.</summary>
     public byte[] Marks => _store.FindNote(_marksName) ?? [];
 
-    /// <summary>Whether it has heard no other replica since it was made, so that its rows are its own writes.</summary>
+    /// <summary>
+    /// Whether it has had no contact with another replica since it was created, so that all its rows are its own
+    /// writes.
+    /// </summary>
     public bool IsUnheard { get; private set; }
 
-    /// <summary>The last tables whose requests it has rejected because they are dropped.</summary>
+    /// <summary>The most recent tables whose requests it has rejected because they were dropped.</summary>
     public long[] Dropped => MemoryMarshal.Cast<byte, long>(_store.FindNote(_droppedName)).ToArray();
 
-    /// <summary>Whether this node once showed a mark, and the folder lacks writes from before that mark.</summary>
+    /// <summary>
+    /// Whether the folder lacks writes from before a mark that this node once reported, and so was rolled back.
+    /// </summary>
     public bool Lacks(FolderMark mark)
     {
         if (mark.Disk != Origin)
         {
-            // Another disk has served this node after this one was made.
+            // The mark is of another disk. It proves a rollback if that disk served this node after this one was
+            // created.
             return mark.Position > 0 && mark.Run > Volatile.Read(ref _born);
         }
 
-        // A run that the folder does not know is older than all that it knows, or it was lost.
+        // A run that the folder does not know is either older than all that it knows, or was lost.
         var next = Array.FindIndex(_runs, run => run.Id == mark.Run) + 1;
         return mark.Position > (next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _written));
     }
@@ -67,10 +76,10 @@ internal sealed partial class LocalCopy
     public Task ForgetDropsAsync() => EnqueueAsync([], () => NoteDropped([]));
 
     /// <summary>
-    /// Goes on as a new disk that has the old one's rows. It counts for no read until it is filled, and no stamp
-    /// claims to have seen the writes that it has lost.
+    /// Continues as a new disk that has the old one's rows. It counts for no read until it is refilled, and gets new
+    /// origins, so that no stamp claims to have seen the lost writes.
     /// </summary>
-    /// <param name="mark">The mark that it lacks. Nothing happens if it was renewed for that already.</param>
+    /// <param name="mark">The mark that it lacks. Nothing happens if it was already renewed for that.</param>
     /// <returns>Whether this call has renewed it.</returns>
     public async Task<bool> RenewAsync(FolderMark mark)
     {
@@ -88,7 +97,7 @@ internal sealed partial class LocalCopy
 
     private byte[] NewId() => BitConverter.GetBytes(_machine.NextId());
 
-    /// <summary>The time in milliseconds, above 20 random bits.</summary>
+    /// <summary>The time in milliseconds, followed by 20 random bits.</summary>
     private ulong NewRunId() =>
         (ulong)((_machine.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _machine.Random.NextInt64(1 << 20));
 
@@ -123,8 +132,8 @@ internal sealed partial class LocalCopy
     }
 
     /// <summary>
-    /// Begins a run. A new replica gets an id that none before it had, since those may have written what this one
-    /// has not kept.
+    /// Starts a run. A new replica gets a fresh id, because its predecessors may have written rows that it does not
+    /// have.
     /// </summary>
     private void Begin()
     {

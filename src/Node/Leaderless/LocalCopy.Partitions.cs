@@ -4,13 +4,13 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <content>What it keeps about the partitions of placed tables.</content>
+/// <content>The layouts and per-partition metadata of placed tables.</content>
 internal sealed partial class LocalCopy
 {
     private readonly ConcurrentDictionary<long, long> _writes = new();
     private readonly KeyGaps _gaps;
 
-    /// <summary>Rises when a row of a placed partition is written or removed.</summary>
+    /// <summary>A counter that rises when a row of a placed partition is written or removed.</summary>
     public long WritesIn(long partition) => _writes.GetValueOrDefault(partition);
 
     /// <summary>Forgets <see cref="WritesIn"/> of dropped tables.</summary>
@@ -23,7 +23,7 @@ internal sealed partial class LocalCopy
         }
     }
 
-    /// <summary>A table's layout as it was noted; null for none.</summary>
+    /// <summary>A table's stored layout; null for none.</summary>
     public byte[]? LayoutOf(long table) => _store.FindNote(LayoutName(table));
 
     /// <summary>Replaces a table's layout, on the disk.</summary>
@@ -31,7 +31,8 @@ internal sealed partial class LocalCopy
         EnqueueAsync([], () => Note(LayoutName(table), layout()));
 
     /// <summary>
-    /// The id with which it stamps versions in a partition: it has kept all rows since it drew that id.
+    /// The origin with which it stamps versions in a partition. It has kept all of that partition's rows since it
+    /// generated this id.
     /// </summary>
     public ulong OriginOf(long partition)
     {
@@ -44,11 +45,13 @@ internal sealed partial class LocalCopy
         return _store.FindNote(CopyKey.NoteOf(partition)) is { } note ? BitConverter.ToUInt64(note) : Origin;
     }
 
-    /// <summary>The generation in which it last removed strays of a partition; -1 for never.</summary>
+    /// <summary>The sweep generation in which it last removed hinted rows of a partition; -1 for never.</summary>
     public long EmptiedIn(long partition) =>
         _store.FindNote(CopyKey.NoteOf(partition)) is { } note ? BitConverter.ToInt64(note, sizeof(ulong)) : -1;
 
-    /// <summary>Notes that strays of a partition are about to be removed, and draws a new origin for it.</summary>
+    /// <summary>
+    /// Records that hinted rows of a partition are about to be removed, and generates a new origin for it.
+    /// </summary>
     public Task NoteRemovalAsync(long partition, long generation) => EnqueueAsync([], () => Note(
         CopyKey.NoteOf(partition),
         [.. NewId(), .. BitConverter.GetBytes(generation)]));

@@ -3,17 +3,17 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What a copy's writes have left behind in its files since it was opened.</summary>
+/// <summary>The garbage that a replica's writes have left in its files since it was opened.</summary>
 /// <param name="Replaced">The bytes of records that were replaced or removed.</param>
 /// <param name="Shrunk">The bytes by which records became shorter.</param>
 /// <param name="Removed">How many keys were removed.</param>
 /// <param name="Drops">How many tables were dropped.</param>
 internal readonly record struct Garbage(long Replaced, long Shrunk, long Removed, long Drops);
 
-/// <content>The room that log and store take.</content>
+/// <content>Truncating the log, and counting garbage in the store.</content>
 internal sealed partial class LocalCopy
 {
-    /// <summary>By how much the log may grow before the store is written out and the log is cut behind it.</summary>
+    /// <summary>How large the log may grow before the store is flushed and the log is truncated.</summary>
     private const long LongestLog = 32 << 20;
 
     private readonly Lock _cutGate = new();
@@ -22,15 +22,15 @@ internal sealed partial class LocalCopy
     private long _removed;
     private long _drops;
 
-    /// <summary>What its writes have left behind.</summary>
+    /// <summary>The garbage that its writes have left.</summary>
     public Garbage Garbage => new(
         Volatile.Read(ref _replaced), Volatile.Read(ref _shrunk), Volatile.Read(ref _removed),
         Volatile.Read(ref _drops));
 
-    /// <summary>The store, for who looks after its room. Rows are written through this copy alone.</summary>
+    /// <summary>The store, for managing its disk space. Rows must only be written through this class.</summary>
     public CopyStore Files => _store;
 
-    /// <summary>Writes the store out, and cuts the log behind it.</summary>
+    /// <summary>Flushes the store, and truncates the log up to what was flushed.</summary>
     public void Cut()
     {
         try

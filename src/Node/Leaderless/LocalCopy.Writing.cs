@@ -4,10 +4,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <content>The thread that writes.</content>
+/// <content>The writer thread, which turns the queued changes into log entries and applies them.</content>
 internal sealed partial class LocalCopy
 {
-    /// <summary>An entry ends with the record that brings it to so many bytes.</summary>
+    /// <summary>A log entry ends with the record that brings it to this many bytes.</summary>
     private const long MostPerEntry = 4 << 20;
 
     /// <summary>Called under the lock.</summary>
@@ -24,7 +24,7 @@ internal sealed partial class LocalCopy
         }
     }
 
-    /// <summary>One turn of <see cref="Run"/>, for a machine that gives the writer no thread.</summary>
+    /// <summary>One iteration of <see cref="Run"/>, for an environment that gives the writer no thread.</summary>
     private void RunOnce()
     {
         var taken = new List<CopyWrites>();
@@ -57,7 +57,7 @@ internal sealed partial class LocalCopy
         }
         catch (Exception ended) when (ended is LogFailedException or ObjectDisposedException)
         {
-            // The process is on its way out: nobody may be told that anything is on the disk.
+            // The process is exiting. No caller may be told that its write is on disk.
         }
         finally
         {
@@ -73,7 +73,10 @@ internal sealed partial class LocalCopy
         }
     }
 
-    /// <summary>Waits for changes; false when the node stops and there are none.</summary>
+    /// <summary>
+    /// Waits for queued changes, and moves them to <paramref name="taken"/>; false when the node is stopping and there
+    /// are none.
+    /// </summary>
     private bool Take(List<CopyWrites> taken)
     {
         lock (_gate)
@@ -101,6 +104,7 @@ internal sealed partial class LocalCopy
         {
             var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(taken.Count, PlaceComparer.Instance);
             var end = 0;
+            // Combine batches into one entry, up to the size limit or the next exclusive action, which runs by itself.
             for (var bytes = 0L; end < taken.Count && bytes < MostPerEntry && taken[end].Alone is null; end++)
             {
                 bytes += Decide(taken[end], changed);

@@ -7,17 +7,18 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// This node's copy of the rows of leaderless tables: a log of its own, and the store behind it. One thread takes all changes
-/// that wait, writes them as one entry, syncs once, applies and answers. So whoever reads sees only what is on the disk.
+/// This node's replica of the tables without a leader: a write-ahead log of its own, and a RocksDB store. One thread
+/// takes all queued changes, writes them as one log entry, syncs once, applies the entry and completes the callers. So
+/// readers see only what is on disk. Rows are addressed by storage key: a partition's id followed by the row's key.
 /// </summary>
 internal sealed partial class LocalCopy : IAsyncDisposable
 {
-    /// <summary>The folder in the data folder.</summary>
+    /// <summary>The name of its folder in the data folder.</summary>
     public const string FolderName = FolderSizes.CopiesName;
 
     private const int SegmentBytes = 8 << 20;
 
-    /// <summary>From so many waiting bytes on, writers wait for the disk before they add more.</summary>
+    /// <summary>Above this many queued bytes, writers wait for the disk before they add more.</summary>
     private const long MostWaiting = 16 << 20;
 
     private static readonly byte[] _originName = "origin"u8.ToArray();
@@ -45,11 +46,11 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         _machine = machine;
     }
 
-    /// <summary>Opens the copy in a data folder, or makes one there.</summary>
+    /// <summary>Opens the replica in a data folder, or creates one there.</summary>
     /// <param name="data">The data folder.</param>
-    /// <param name="failed">Told that the store can't go on: the process must end.</param>
+    /// <param name="failed">Called when the store has failed, so that the process must end.</param>
     /// <param name="name">The name of its folder.</param>
-    /// <param name="machine">What it runs on; null for the real one.</param>
+    /// <param name="machine">The environment; null for the real one.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
     public static LocalCopy Open(
         string data, Action<StorageException> failed, string name = FolderName, CopyMachine? machine = null)
@@ -98,22 +99,22 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         }
     }
 
-    /// <summary>The id with which this copy stamps versions of rows that it has kept since it got that id.</summary>
+    /// <summary>This replica's id, with which it stamps versions. It has kept all rows since it got this id.</summary>
     public ulong Origin { get; private set; }
 
-    /// <summary>Which rows have several versions.</summary>
+    /// <summary>The index of rows that have several versions.</summary>
     public OpenRows Several { get; } = new();
 
-    /// <summary>The tables that it keeps.</summary>
+    /// <summary>The tables that it stores.</summary>
     public CopiedTables Tables => _tables;
 
-    /// <summary>Whether the disk is far behind the writes that nobody waits for.</summary>
+    /// <summary>Whether too many writes that no caller waits for are queued for the disk.</summary>
     public bool IsBehind => Volatile.Read(ref _waitingBytes) > MostWaiting;
 
-    /// <summary>The note of <see cref="NoteAsync(Func{byte[]})"/>; null for none.</summary>
+    /// <summary>The gossip state that [[NoteAsync(Func{byte[]})]] stored; null for none.</summary>
     public byte[]? Facts => _store.FindNote(_factsName);
 
-    /// <summary>The record of a row; empty when nothing is known of it.</summary>
+    /// <summary>The record of a row; empty if there is none.</summary>
     public ReadOnlyMemory<byte> Find(byte[] place) => Guard(place, static (store, place) => store.Find(place));
 
     /// <inheritdoc cref="CopyStore.Read"/>
@@ -127,36 +128,36 @@ internal sealed partial class LocalCopy : IAsyncDisposable
     public long LengthOf(byte[] from, byte[] to, int most, long mostBytes, bool descending) =>
         Guard(from, (store, first) => store.LengthOf(first, to, most, mostBytes, descending));
 
-    /// <summary>Changes a row, and tells whether that is on the disk.</summary>
+    /// <summary>Queues a change of a row.</summary>
     /// <param name="write">The change.</param>
-    /// <param name="ended">Told on the writer's thread.</param>
+    /// <param name="ended">Called on the writer's thread with whether the change is on disk.</param>
     /// <param name="bytes">How much memory the change holds while it waits.</param>
     public void Write(CopyWrite write, Action<bool> ended, int bytes = 0) =>
         Enqueue(new CopyWrites([write], ended), bytes);
 
     /// <summary>Changes rows, and keeps none of their records in memory.</summary>
-    /// <exception cref="ObjectDisposedException">The node stops.</exception>
+    /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
     public Task ApplyAsync(IReadOnlyList<CopyWrite> writes) =>
         writes.Count == 0 ? _nothing : EnqueueAsync(writes, keepsResults: false);
 
     /// <summary>Changes rows.</summary>
     /// <returns>Their new records, once those are on the disk.</returns>
-    /// <exception cref="ObjectDisposedException">The node stops.</exception>
+    /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
     public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) => writes.Count == 0 ? _nothing : EnqueueAsync(writes);
 
-    /// <summary>Completes when the changes that wait now are on the disk.</summary>
+    /// <summary>Completes when all changes that are queued now are on disk.</summary>
     public Task DrainAsync() => EnqueueAsync([]);
 
-    /// <summary>Changes which tables it keeps, on the disk; all rows of a table that is taken away go with it.</summary>
+    /// <summary>Changes which tables it stores, on disk. Removing a table deletes all its rows.</summary>
     public Task ChangeAsync(Func<CopiedTables, CopiedTables> change) => EnqueueAsync([], () => Store(change(_tables)));
 
     /// <summary>Replaces <see cref="Facts"/>, on the disk.</summary>
     public Task NoteAsync(Func<byte[]> facts) => EnqueueAsync([], () => Note(_factsName, facts()));
 
-    /// <summary>One of <see cref="FolderNotes"/>; empty if it was never written.</summary>
+    /// <summary>Reads the metadata under one of <see cref="FolderNotes"/>; empty if it was never written.</summary>
     public byte[] FindNote(byte[] name) => _store.FindNote(name) ?? [];
 
-    /// <summary>Replaces one of <see cref="FolderNotes"/>, on the disk.</summary>
+    /// <summary>Replaces the metadata under one of <see cref="FolderNotes"/>, on disk.</summary>
     public Task NoteAsync(byte[] name, byte[] note) => EnqueueAsync([], () => Note(name, note));
 
     private T Guard<T>(byte[] place, Func<CopyStore, byte[], T> read)
@@ -203,7 +204,7 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         waits.Ended(false);
     }
 
-    /// <summary>Finishes what waits, and closes the files.</summary>
+    /// <summary>Finishes the queued changes, and closes the files.</summary>
     public async ValueTask DisposeAsync()
     {
         lock (_gate)

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Saves rows that the cluster has lost or must not get, as lines that <c>raftctl import</c> reads. The node reports
-/// each such file until an operator removes it.
+/// Saves rows that the cluster has lost or must not receive to a file, as lines that <c>raftctl import</c> reads. The
+/// node reports each such file until an operator removes it.
 /// </summary>
 internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider time, ILogger logger)
 {
@@ -19,10 +19,10 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
             .Order(StringComparer.Ordinal)]
         : [];
 
-    /// <summary>Writes the rows that are there into a new file, and logs that. No rows leave no file.</summary>
+    /// <summary>Writes the live rows to a new file, and logs that. If there are none, no file is left.</summary>
     /// <param name="copy">The replica.</param>
-    /// <param name="table">The revision that made the table.</param>
-    /// <param name="ranges">Where the rows are.</param>
+    /// <param name="table">The table's id: the revision that created it.</param>
+    /// <param name="ranges">The key ranges to save.</param>
     /// <param name="reason">Why they are saved.</param>
     /// <param name="since">Rows that were last written before this time are left out.</param>
     /// <exception cref="IOException">The disk is low, or has failed.</exception>
@@ -97,7 +97,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         json.Reset();
     }
 
-    /// <summary>All places of a table whose definition is lost, so that it may be of either kind.</summary>
+    /// <summary>All key ranges that a table may use. Its definition is lost, so it may be placed or not.</summary>
     public static IEnumerable<PlaceRange> RangesOf(long table)
     {
         yield return PlaceRange.Of(table);

@@ -3,9 +3,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Finds the tables that a recovery has lost in a folder that 0.3.0 ran afterwards. That version kept them, and noted
-/// no fork. A table that the folder had at the start was committed before, so a log that is current has reached its
-/// revision, unless the table is lost.
+/// Finds the tables that a recovery has lost, in a folder that version 0.3.0 ran afterwards. That version kept such
+/// tables, and recorded no fork. Any table that the folder had at startup was committed earlier. So if an up-to-date
+/// log has not reached the table's revision, the table is lost.
 /// </summary>
 internal sealed class LostTables(CopyParts parts, IStateMachine store)
 {

@@ -5,13 +5,16 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A stamped write of a row whose columns are merged.</summary>
+/// <summary>
+/// Computes the new record for a write to a row of a table with <c>"conflicts":"merge"</c>, whose columns merge as
+/// CRDTs. It applies a put, a delete or a list of steps, and checks the row's limits.
+/// </summary>
 /// <param name="write">The write.</param>
-/// <param name="known">The row as this node's copy and those that answered have it.</param>
+/// <param name="known">The row, merged from this node's replica and those that responded.</param>
 /// <param name="stamp">The write's stamp.</param>
 internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, Stamp stamp)
 {
-    /// <summary>Makes the row's new record.</summary>
+    /// <summary>Builds the row's new record, or a rejection.</summary>
     public Stamped Make()
     {
         var (wanted, forms) = (write.Wanted, write.Table.Forms);
@@ -23,7 +26,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
         if (wanted.IsDelete)
         {
-            // Without branches an update that outlives the delete takes its head.
+            // In the format without branches, a concurrent update that survives the delete uses this head (its version
+            // and expiry).
             var left = row.Remove(stamp, write.Read?.Seen, new CopyValue(0, 1, 0, default).Encode(), wanted.MayBranch);
             return Keep(left, new RowVersion(stamp, IsDelete: true, default)) with { Others = left.IsThere ? 1 : 0 };
         }
@@ -53,7 +57,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         var head = write.HeadAfter(before, stamp);
         if (before is not null && wanted is { Steps: not null, TtlMs: null, MayBranch: true })
         {
-            // The patch only inherits the expiry, so a concurrent move of it must still count.
+            // The patch only inherits the expiry, so a concurrent change of the expiry must still win.
             head = head with { Moved = MergedCopy.ExpiryStatedAt(row) };
         }
 
@@ -70,8 +74,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     /// <summary>
-    /// With majorities a value that no context explains is the row from then on, whoever writes at the same moment.
-    /// So is one that may be sent twice: its attempts may reach copies that don't know of each other.
+    /// Whether a put sets its sums absolutely instead of adding the difference. That holds for a put with majorities
+    /// and without a context, regardless of concurrent writers. It also holds for one that may be sent twice, because
+    /// its attempts may reach replicas that don't know of each other.
     /// </summary>
     private bool AssignsSums => IsUnsurePut || (write.HasMajority && write.Read is null);
 
@@ -99,7 +104,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return default;
     }
 
-    /// <summary>A context names only the writes by which a row is there, so one of a missing row has none.</summary>
+    /// <summary>
+    /// Whether an earlier attempt of this write may have been applied. A context names only the writes that keep a row
+    /// alive, so that of a missing row is empty.
+    /// </summary>
     private bool MayFollowItself(MergedRow row) => write.MayFollowItself(
         row.IsThere, hasChanged: row.IsThere ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0);
 
@@ -118,7 +126,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.Absent();
         }
 
-        // The row would take the memory before its own count refuses it. Stated elements may repeat, hence twice.
+        // Reject before building the row, which would already use the memory. The input may repeat elements, hence the
+        // factor of two.
         if (StatesMoreThan(2L * Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0)))
         {
             return new RowOutcome.TooManyItems(write.MostItems);

@@ -3,13 +3,14 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Which rows of a copy have several versions, so that nobody has to go through all rows to find them. It is in memory: after a start, the rows
-/// of a partition are gone through once. One with more such rows than fit is gone through for each request instead.
+/// An in-memory index of the rows of a replica that have several versions, so that listing conflicts needs no full
+/// scan. After a start, each partition is scanned once to fill it. A partition with more such rows than fit is scanned
+/// for each request instead.
 /// </summary>
-/// <param name="mostBytes">The most memory that it may take.</param>
+/// <param name="mostBytes">The memory limit.</param>
 internal sealed class OpenRows(long mostBytes = 16 << 20)
 {
-    /// <summary>About what an entry takes beside its place.</summary>
+    /// <summary>The approximate memory of an entry, apart from its key.</summary>
     private const int Overhead = 72;
 
     private readonly Lock _gate = new();
@@ -21,10 +22,10 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
     private long _lapses;
     private volatile int _count;
 
-    /// <summary>How many there are, as far as they fit.</summary>
+    /// <summary>How many rows are indexed.</summary>
     public int Count => _count;
 
-    /// <summary>How often a row of a table came to have several versions.</summary>
+    /// <summary>How often a row of a table has acquired several versions.</summary>
     public long FoundIn(long table)
     {
         lock (_gate)
@@ -33,7 +34,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>Whether all rows of a partition were looked at.</summary>
+    /// <summary>Whether a partition was scanned completely.</summary>
     public bool IsWhole(long partition)
     {
         lock (_gate)
@@ -42,7 +43,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>A row has another record. Called once the store has it.</summary>
+    /// <summary>Updates the index for a row's new record. Called once the store has it.</summary>
     public void Follow(byte[] place, ReadOnlyMemory<byte> record)
     {
         var isOpen = CopyRecord.CountOf(record.Span) > 1;
@@ -61,7 +62,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>Goes through all rows of a partition, once.</summary>
+    /// <summary>Scans a partition to fill the index, unless that was done.</summary>
     public void Fill(LocalCopy copy, long partition, CancellationToken stop)
     {
         var (from, to) = (CopyKey.Of(partition, []), CopyKey.Of(partition + 1, []));
@@ -84,7 +85,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
 
         lock (_gate)
         {
-            // Otherwise the note that rows of this pass did not fit may be gone.
+            // If the overflow flags were cleared meanwhile, rows of this scan may be missing unnoticed.
             if (lapses == _lapses)
             {
                 _whole.Add(partition);
@@ -92,7 +93,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         }
     }
 
-    /// <summary>The first of them in a range of one partition.</summary>
+    /// <summary>The first rows with several versions in a range of one partition.</summary>
     public byte[][] First(LocalCopy copy, PlaceRange range, int most)
     {
         var partition = CopyKey.PartitionOf(range.From);
@@ -117,7 +118,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         return [.. found.Take(most)];
     }
 
-    /// <summary>A table is gone.</summary>
+    /// <summary>Removes a dropped table.</summary>
     public void Drop(long table)
     {
         lock (_gate)
@@ -129,7 +130,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         }
     }
 
-    /// <returns>Whether it was not known.</returns>
+    /// <returns>Whether the row was not yet in the index.</returns>
     private bool Add(byte[] place)
     {
         lock (_gate)
@@ -162,7 +163,7 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         (_count, _bytes) = (_places.Count, _bytes - Overhead - place.Length);
         if (_bytes < mostBytes / 2 && _overflowed.Count > 0)
         {
-            // There is room again, so those tables are gone through once more.
+            // There is capacity again, so the overflowed partitions are scanned once more.
             _whole.ExceptWith(_overflowed);
             _overflowed.Clear();
             _lapses++;

@@ -7,28 +7,38 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>This node's copy, opened when the first table needs one. Knows what the copy may have lost.</summary>
+/// <summary>
+/// Manages the lifetime of this node's <see cref="LocalCopy"/>. It opens the replica when the first table needs it,
+/// imports the rows of a restored backup, sets a damaged or rolled-back folder aside, and knows for which tables the
+/// replica may have lost rows.
+/// </summary>
 /// <param name="options">The settings.</param>
-/// <param name="holders">Who holds the copies.</param>
-/// <param name="definitions">The tables.</param>
+/// <param name="holders">The members that store replicas.</param>
+/// <param name="definitions">The table definitions.</param>
 /// <param name="time">The clock.</param>
-/// <param name="logger">Where it says what was damaged.</param>
+/// <param name="logger">Where damage is reported.</param>
 internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders holders, TableRouter definitions,
     TimeProvider time, ILogger logger) : IAsyncDisposable
 {
-    /// <summary>Begins the name of a file of rows for a backup. A crash may leave one behind.</summary>
+    /// <summary>The name prefix of a temporary file of rows for a backup. A crash may leave one behind.</summary>
     public const string BackupPrefix = LocalCopy.FolderName + ".backup-";
 
     /// <summary>
-    /// Says, in a restored data folder, that the rows of placed tables were left out. It holds their
+    /// The marker file, in a restored data folder, that says the rows of placed tables were left out. It holds their
     /// <see cref="TableLayout.AwaitedBackup"/>.
     /// </summary>
     public const string RowsLaterName = LocalCopy.FolderName + ".later";
 
-    /// <summary>Says, in the folder, that its rows turned out damaged while they were in use: they may open without a complaint.</summary>
+    /// <summary>
+    /// The marker file that says the folder's rows were found damaged while in use. They might otherwise open without
+    /// an error.
+    /// </summary>
     private const string DamagedName = "damaged";
 
-    /// <summary>Says, in the folder, that other copies are newer. A node that joins does not know them yet.</summary>
+    /// <summary>
+    /// The marker file that says the folder was rolled back, and other replicas are newer. A joining node does not know
+    /// those yet.
+    /// </summary>
     private const string SetBackName = "set-back";
 
     private readonly BegunTables _begun = new(options.Data);
@@ -36,12 +46,12 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     private LocalCopy? _copy;
     private bool _stopped;
 
-    /// <summary>Whether it was opened, or would be there to open.</summary>
+    /// <summary>Whether the replica is open, or exists on disk.</summary>
     public bool IsThere => Volatile.Read(ref _copy) is not null
         || Directory.Exists(Path.Combine(options.Data, LocalCopy.FolderName))
         || File.Exists(Path.Combine(options.Data, CopiesFile.Restored));
 
-    /// <summary>The recent attempts of writes that the copy has seen.</summary>
+    /// <summary>The recent write attempts that the replica has seen.</summary>
     public AttemptLog Attempts { get; } = new(time);
 
     /// <summary>The files of rows that were set aside.</summary>
@@ -50,16 +60,17 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     /// <summary>The tables that the folder had when it was opened.</summary>
     public IReadOnlyList<long> TablesAtStart { get; private set; } = [];
 
-    /// <summary>The copy, when it is open.</summary>
+    /// <summary>The replica; null until it is open.</summary>
     public LocalCopy? Current => Volatile.Read(ref _copy);
 
     /// <summary>
-    /// Whether the open folder names another history, and yet an older version may have run it here in this one.
+    /// Whether the open folder names another history, although an older version may have run it here in the current
+    /// one.
     /// </summary>
     public bool HasRunUnderOlderVersion { get; private set; }
 
-    /// <summary>Opens the copy.</summary>
-    /// <exception cref="ObjectDisposedException">The node stops.</exception>
+    /// <summary>Opens the replica, unless it is open.</summary>
+    /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
     public LocalCopy Open()
     {
         if (Volatile.Read(ref _copy) is { } open)
@@ -79,7 +90,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
                 TakeRestored(copy);
                 Attempts.Load(copy.FindNote(FolderNotes.Repeats));
 
-                // The next start must not take a folder that was only moved here for one that has run here.
+                // The next start must not mistake a folder that was only moved here for one that has run here.
                 _begun.Add(isFormer ? [] : copy.Tables.States.Keys);
                 Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
                 _copy = copy;
@@ -89,8 +100,8 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         }
     }
 
-    /// <summary>Opens the copy, and sees that it keeps a table.</summary>
-    /// <param name="table">The revision that made the table.</param>
+    /// <summary>Opens the replica, and makes sure that it stores a table.</summary>
+    /// <param name="table">The table's id: the revision that created it.</param>
     public ValueTask<LocalCopy> OpenAsync(long table)
     {
         var copy = Open();
@@ -98,35 +109,40 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     }
 
     /// <summary>
-    /// Whether the copy of a table may lack rows that this node acknowledged, also before it is opened.
+    /// Whether the replica of a table may lack rows that this node acknowledged. It also works before the replica is
+    /// open.
     /// </summary>
-    /// <param name="table">The revision that made the table.</param>
+    /// <param name="table">The table's id: the revision that created it.</param>
     public bool IsIncomplete(long table) => Current?.Tables is { } kept && kept.Has(table)
         ? kept.CompletenessOf(table) == Completeness.Incomplete
         : table <= holders.LostUpTo || _begun.Has(table);
 
-    /// <summary>Whether this node has held a folder's tables. A crash may have left an empty one unnoted.</summary>
+    /// <summary>
+    /// Whether this node has served a folder's tables before. A crash may have left an empty table unrecorded.
+    /// </summary>
     public bool HasHeld(LocalCopy copy) => copy.Tables.States.Keys.Any(_begun.Has)
         && copy.Tables.States.Keys.All(table => _begun.Has(table) || !LostRows.HasRecords(copy, table));
 
-    /// <summary>Notes that the folder names a history, and that its tables are this node's in it.</summary>
+    /// <summary>Records that the folder names a history, and that this node has served its tables in it.</summary>
     public void NoteHistory(ulong history)
     {
         _begun.Add(Open().Tables.States.Keys);
         _begun.AddHistory(history);
     }
 
-    /// <summary>Notes the tables that an earlier disk of this node may have had. The node knows that only until it restarts.</summary>
+    /// <summary>
+    /// Records the tables that an earlier disk of this node may have had. The node knows that only until it restarts.
+    /// </summary>
     public void NoteLosses() =>
         _begun.Add(definitions.OfVoters.Select(table => table.Created).Where(table => table <= holders.LostUpTo));
 
     /// <summary>
-    /// Completes when the folder knows of a table's drop. The caller of the drop counts on the rejection, and after a
-    /// crash the log may not show the drop until there is a leader.
+    /// Completes when a table's drop is stored in the folder. The drop's caller relies on the table being rejected, and
+    /// after a crash the log may not show the drop until there is a leader.
     /// </summary>
     public Task KeepDropAsync(long table) => table > 0 ? Open().NoteDroppedAsync(table) : Task.CompletedTask;
 
-    /// <summary>Ends the node, so that its next start sets the copy aside and has it filled anew.</summary>
+    /// <summary>Ends the node, so that its next start sets the folder aside and the others refill a new one.</summary>
     /// <param name="why">What is wrong with the folder.</param>
     public void FailAsSetBack(string why)
     {
@@ -142,7 +158,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         throw new InvalidDataException($"{folder} {why}");
     }
 
-    /// <summary>Gives a folder a name under which the node never opens it.</summary>
+    /// <summary>Renames a folder, so that the node never opens it again.</summary>
     /// <returns>Its new path.</returns>
     public string SetAside(string folder)
     {
@@ -151,7 +167,7 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         return Path.Combine(options.Data, name);
     }
 
-    /// <summary>Keeps the lineage of the cluster's history beside the folder.</summary>
+    /// <summary>Stores the lineage of the cluster's history next to the folder.</summary>
     public void Keep(CopyLineage lineage)
     {
         try
@@ -165,17 +181,19 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
     }
 
     /// <summary>
-    /// Drops the tables that a former history made after a revision, since new tables get their revisions. This may be
-    /// the last replica of their rows, so those go into files first.
+    /// Drops the tables that a former history created after a revision, because new tables will reuse their ids. This
+    /// may be the last replica of their rows, so those are saved to files first.
     /// </summary>
     /// <param name="revision">The last revision that the folder shares with the cluster.</param>
-    /// <param name="isCertain">Whether it shares no more. If not, no read counts a table that it empties.</param>
+    /// <param name="isCertain">
+    /// Whether it is certain to share no more. If not, a table that is emptied here counts for no read.
+    /// </param>
     public async Task DropAfterAsync(long revision, bool isCertain)
     {
         var copy = Open();
         var lost = copy.Tables.States.Keys.Where(table => table > revision).ToList();
 
-        // The folder may have replaced one with which this node has acknowledged writes in a table of the cluster.
+        // The folder may have replaced one with which this node acknowledged writes to a table of the cluster.
         var served = definitions.OfVoters.Where(_ => !isCertain || holders.Holders.Others.Any())
             .Select(table => table.Created).ToList();
         _begun.Add(lost.Intersect(served));
@@ -212,7 +230,9 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         }
     }
 
-    /// <summary>Opens the folder. One that is damaged is set aside where others have the rows, and the copy begins anew.</summary>
+    /// <summary>
+    /// Opens the folder. A damaged one is set aside if other nodes have the rows, and the replica starts empty.
+    /// </summary>
     private LocalCopy OpenFolder()
     {
         var folder = Path.Combine(options.Data, LocalCopy.FolderName);
@@ -255,17 +275,18 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
         }
     }
 
-    /// <summary>Takes over what a backup had, in a data folder that was made of one.</summary>
+    /// <summary>Imports the rows of a backup, if the data folder was restored from one.</summary>
     private void TakeRestored(LocalCopy copy)
     {
         var restored = Path.Combine(options.Data, CopiesFile.Restored);
         if (File.Exists(restored))
         {
-            // The definitions decide: an empty table is not in the file, and one from after the restored revision may be.
+            // The definitions decide which tables exist: the file lacks empty tables, and may have ones from after the
+            // restored revision.
             copy.ChangeAsync(kept => definitions.Leaderless.Aggregate(kept, (tables, table) => tables.With(table.Created, Completeness.Complete))).GetAwaiter().GetResult();
             CopyDump.Take(restored, copy, definitions.Placed);
 
-            // This node is the only holder. The leader finds these layouts newer than those in the log.
+            // This node is the only owner. The leader will find these layouts newer than those in the log.
             var later = Path.Combine(options.Data, RowsLaterName);
             var awaited = File.Exists(later) ? BitConverter.ToInt64(File.ReadAllBytes(later)) : 0;
             foreach (var table in definitions.Placed)
@@ -296,10 +317,19 @@ internal sealed partial class OwnCopy(LeaderlessOptions options, ICopyHolders ho
 
     private async ValueTask<LocalCopy> BeginAsync(LocalCopy copy, long table)
     {
-        await copy.ChangeAsync(tables => tables.Has(table) ? tables : tables.With(
-            table, table <= holders.LostUpTo || _begun.Has(table) ? Completeness.Incomplete : holders.Holders.Own < 0 ? Completeness.Newcomer : Completeness.Complete))
+        await copy.ChangeAsync(tables => tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table)))
             .ConfigureAwait(false);
         _begun.Add([table]);
         return copy;
+    }
+
+    private Completeness InitialCompleteness(long table)
+    {
+        if (table <= holders.LostUpTo || _begun.Has(table))
+        {
+            return Completeness.Incomplete;
+        }
+
+        return holders.Holders.Own < 0 ? Completeness.Newcomer : Completeness.Complete;
     }
 }

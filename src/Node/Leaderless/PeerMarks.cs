@@ -2,14 +2,17 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The highest mark that each other member's replica has shown. For any thread.</summary>
+/// <summary>
+/// Remembers the highest <see cref="FolderMark"/> that each other member's replica has reported. It is sent back to
+/// that member, which detects from it that its folder was rolled back. Thread-safe.
+/// </summary>
 internal sealed class PeerMarks(OwnCopy own)
 {
     private readonly Lock _gate = new();
     private Dictionary<string, FolderMark>? _marks;
     private bool _hasChanged;
 
-    /// <summary>A member's mark; the default when it has shown none.</summary>
+    /// <summary>A member's mark; the default if it has reported none.</summary>
     public FolderMark Of(string node)
     {
         lock (_gate)
@@ -18,7 +21,7 @@ internal sealed class PeerMarks(OwnCopy own)
         }
     }
 
-    /// <summary>Takes a mark if it is higher, or of another disk.</summary>
+    /// <summary>Stores a mark if it is higher, or from another disk.</summary>
     public void Raise(string node, FolderMark mark)
     {
         lock (_gate)

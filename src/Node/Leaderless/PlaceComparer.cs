@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Places are equal, and in order, by their bytes.</summary>
+/// <summary>Compares storage keys by their bytes, for equality and order.</summary>
 internal sealed class PlaceComparer : IEqualityComparer<byte[]>, IComparer<byte[]>
 {
     public static PlaceComparer Instance { get; } = new();

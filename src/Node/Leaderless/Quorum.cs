@@ -2,21 +2,27 @@ using System.Numerics;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The copies that one request must reach.</summary>
-/// <param name="All">The nodes that hold a copy.</param>
-/// <param name="Needed">How many of the current holders must answer.</param>
-/// <param name="NeededNext">How many of the next holders must answer, while the partition moves.</param>
+/// <summary>
+/// How many of a partition's replicas one request must reach. While the partition moves, it needs a quorum among both
+/// the current and the next owners. Sets of replicas are bit masks, as in <see cref="HolderSet"/>.
+/// </summary>
+/// <param name="All">The partition's replica set.</param>
+/// <param name="Needed">How many of the current owners must respond.</param>
+/// <param name="NeededNext">How many of the next owners must respond, while the partition moves.</param>
 /// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
 internal readonly record struct Quorum(HolderSet All, int Needed, int NeededNext, bool IsSloppy)
 {
-    /// <summary>The same, with no more than a majority of each set.</summary>
+    /// <summary>Returns a copy that needs no more than a majority of each set.</summary>
     public Quorum AtMostMajority => this with
     {
         Needed = Math.Min(Needed, All.Majority),
         NeededNext = Math.Min(NeededNext, (BitOperations.PopCount(All.Next) / 2) + 1),
     };
 
-    /// <summary>How many of some copies count. They are fewer than needed while the next holders lack theirs.</summary>
+    /// <summary>
+    /// How many of the given replicas count. The result stays below <see cref="Needed"/> while the next owners lack
+    /// their quorum.
+    /// </summary>
     public int Count(ulong copies)
     {
         var current = BitOperations.PopCount(copies & All.Current);
@@ -24,14 +30,14 @@ internal readonly record struct Quorum(HolderSet All, int Needed, int NeededNext
         return lacking > 0 ? Math.Max(0, Math.Min(current, Needed - lacking)) : current;
     }
 
-    /// <summary>Whether some copies are all that were asked for.</summary>
+    /// <summary>Whether the given replicas form the quorum.</summary>
     public bool IsReachedBy(ulong copies) => Count(copies) >= Needed;
 
-    /// <summary>Whether so many answers will do.</summary>
+    /// <summary>Whether this many responses are enough, allowing for sloppiness.</summary>
     public bool IsMetBy(int answers) => answers >= Needed || (IsSloppy && answers > 0);
 
     /// <summary>
-    /// Whether a copy's rows count. A newcomer may lack a write that all voters before it have, so it counts only in a
+    /// Whether a replica's rows count. A newcomer may lack a write that all earlier voters have, so it counts only in a
     /// majority.
     /// </summary>
     public bool Trusts(Completeness completeness) =>

@@ -2,16 +2,18 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The records that some copies have of a row.</summary>
+/// <summary>
+/// The result of the read phase for one row: the record of each replica that responded, and their merge.
+/// </summary>
 internal sealed class QuorumRecords
 {
     private readonly ReadOnlyMemory<byte>?[] _records;
     private readonly ulong _answered;
 
-    /// <summary>Brings the records together.</summary>
-    /// <param name="quorum">The copies that were to be reached.</param>
-    /// <param name="generation">The generation before any of them was asked.</param>
-    /// <param name="records">Their records; null for a copy that has not answered.</param>
+    /// <summary>Merges the records.</summary>
+    /// <param name="quorum">The quorum that was required.</param>
+    /// <param name="generation">The sweep generation from before the first request was sent.</param>
+    /// <param name="records">The records by replica index; null for a replica that has not responded.</param>
     public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
         (Quorum, Generation, _records) = (quorum, generation, records);
@@ -25,29 +27,29 @@ internal sealed class QuorumRecords
         (Answered, _answered) = (quorum.Count(answered), answered);
     }
 
-    /// <summary>The copies that were to be reached.</summary>
+    /// <summary>The quorum that was required.</summary>
     public Quorum Quorum { get; }
 
-    /// <summary>The generation in which the records were read.</summary>
+    /// <summary>The sweep generation in which the records were read.</summary>
     public long Generation { get; }
 
-    /// <summary>How many of those that have answered count.</summary>
+    /// <summary>How many of the responding replicas count toward the quorum.</summary>
     public int Answered { get; }
 
-    /// <summary>All records together; empty when nobody knows anything.</summary>
+    /// <summary>The merge of all records; empty when no replica has the row.</summary>
     public ReadOnlyMemory<byte> Merged { get; private set; }
 
     /// <summary>Whether a stand-in has the row.</summary>
     public bool HasStrays { get; private set; }
 
-    /// <summary>Whether a replica knows a later attempt of the write that has read them.</summary>
+    /// <summary>Whether a replica knows a later attempt of the write that read them.</summary>
     public bool IsSuperseded { get; init; }
 
-    /// <summary>Whether enough have answered for the request to go on.</summary>
+    /// <summary>Whether enough replicas have responded for the request to continue.</summary>
     public bool IsEnough => Answered >= Quorum.Needed || HasStrays
         || (Quorum.IsSloppy && (_answered & Quorum.All.Current) != 0);
 
-    /// <summary>Whether all copies that have answered have <see cref="Merged"/>.</summary>
+    /// <summary>Whether all responding replicas have <see cref="Merged"/>.</summary>
     public bool AreEqual
     {
         get
@@ -67,6 +69,6 @@ internal sealed class QuorumRecords
     /// <summary>Adds the record of a stand-in.</summary>
     public void AddStray(ReadOnlyMemory<byte> record) => (Merged, HasStrays) = (CopyRecord.Merge(Merged, record), true);
 
-    /// <summary>Whether a copy is known to have all that the copies know together.</summary>
+    /// <summary>Whether a replica is known to have <see cref="Merged"/>.</summary>
     public bool HasAll(int copy) => _records[copy] is { } record && record.Span.SequenceEqual(Merged.Span);
 }

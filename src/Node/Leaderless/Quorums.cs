@@ -5,30 +5,33 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>How far a write has come.</summary>
-/// <param name="Quorum">The holders that it should reach.</param>
-/// <param name="Having">How many holders have it.</param>
+/// <summary>The result of writing a record to a quorum.</summary>
+/// <param name="Quorum">The quorum that was required.</param>
+/// <param name="Having">How many owners have stored it.</param>
 /// <param name="IsReached">Whether those are the quorum.</param>
-/// <param name="StandIns">How many stand-ins have it.</param>
+/// <param name="StandIns">How many stand-ins have stored it.</param>
 internal readonly record struct Spread(Quorum Quorum, int Having, bool IsReached, int StandIns = 0)
 {
-    /// <summary>Whether the write is acknowledged.</summary>
+    /// <summary>Whether the write can be acknowledged, allowing for sloppiness.</summary>
     public bool IsMet => IsReached || (Quorum.IsSloppy && Having + StandIns > 0);
 }
 
-/// <summary>The two phases of a request: it asks copies for a row, and has copies keep one.</summary>
+/// <summary>
+/// The two quorum phases from which <see cref="LeaderlessRows"/> builds its requests: reading a row's records from the
+/// replicas, and writing a record to them. A phase starts over if the partition's owners changed while it ran.
+/// </summary>
 internal sealed class Quorums(CopyParts parts, HandOff handOff)
 {
     private readonly StandIns _standIns = new(parts);
 
-    /// <summary>Reads a row from copies.</summary>
-    /// <param name="copy">This node's own.</param>
-    /// <param name="place">The row's place.</param>
-    /// <param name="options">How many must answer.</param>
-    /// <param name="isWrite">Whether a write asks for the newest stamp, for which a majority is always enough.</param>
+    /// <summary>Reads a row from a quorum.</summary>
+    /// <param name="copy">This node's replica.</param>
+    /// <param name="place">The row's storage key.</param>
+    /// <param name="options">How many replicas must respond.</param>
+    /// <param name="isWrite">Whether this is the first phase of a write, for which a majority is always enough.</param>
     /// <param name="share">The memory for the records. The wait ends when that is too small.</param>
-    /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>The records of those that answered: fewer than needed when the others are out of reach.</returns>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>The records of those that responded: fewer than needed if the others are unreachable.</returns>
     public async ValueTask<QuorumRecords> GatherAsync(
         LocalCopy copy, byte[] place, RowOptions options, bool isWrite, RecordReservation share,
         CancellationToken cancellation)
@@ -39,7 +42,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             var (generation, all) = (parts.Gossip.Facts.Generation, parts.HoldersOf(partition));
             var quorum = isWrite ? options.QuorumOf(all, isWrite).AtMostMajority : options.QuorumOf(all, isWrite);
 
-            // Below a majority a write is ordered by the clock anyway, so a copy that is being filled goes on taking writes.
+            // With less than a majority, the clock orders the write anyway. So a replica that is being refilled still
+            // counts for writes.
             var ownCounts = all.Own >= 0
                 && (quorum.Trusts(copy.Tables.CompletenessOf(partition)) || (isWrite && quorum.Needed < all.Majority));
             var mine = copy.Find(place);
@@ -65,6 +69,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             }
 
             var gathered = new QuorumRecords(quorum, generation, records) { IsSuperseded = isSuperseded };
+            // Start over if the owners changed meanwhile, or if a tombstone that covers these records may have been
+            // forgotten.
             if (parts.HoldersOf(partition).Step == all.Step && !parts.Gossip.IsPast(generation))
             {
                 return quorum.IsSloppy && all.IsPlaced && gathered.Answered < quorum.Needed && !share.IsTooSmall
@@ -75,24 +81,25 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
         }
     }
 
-    /// <summary>Has all copies keep a row, and waits for enough of them.</summary>
-    /// <param name="copy">This node's own.</param>
+    /// <summary>Sends a record to all replicas, and waits until enough have stored it.</summary>
+    /// <param name="copy">This node's replica.</param>
     /// <param name="write">The record to merge.</param>
     /// <param name="options">How many must have it on their disks.</param>
-    /// <param name="read">The read that is repaired; null for a new version.</param>
-    /// <param name="cancellation">Ends the wait, not the work.</param>
+    /// <param name="read">The read that is being repaired; null for a new version.</param>
+    /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     public async ValueTask<Spread> SpreadAsync(
         LocalCopy copy, CopyRequest write, RowOptions options, QuorumRecords? read, CancellationToken cancellation)
     {
         var partition = CopyKey.PartitionOf(write.Place);
         if (copy.IsBehind)
         {
-            // The others may be enough for an answer, and then nothing else holds writes back from a slow disk.
+            // Backpressure: the other replicas may be enough for a response, and then nothing else limits the queue of
+            // a slow local disk.
             var drained = copy.DrainAsync().WaitAsync(cancellation);
             await drained.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (drained.IsCanceled)
             {
-                // In the disk's queue the record would outlive the request, and with it its share of memory.
+                // In the disk's queue, the record would outlive the request and its memory reservation.
                 return new Spread(options.QuorumOf(parts.HoldersOf(partition), isWrite: true), 0, IsReached: false);
             }
         }
@@ -107,7 +114,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
                 await round.Task.ConfigureAwait(false);
             }
 
-            // Answers count only for the holders by which they were asked. To merge the same once more changes nothing.
+            // Responses count only for the owners under which they were requested. Repeating the write is safe, because
+            // merging is idempotent.
             var (done, away) = (round.Done, round.Away & quorum.All.Current);
             if (parts.HoldersOf(partition).Step != quorum.All.Step)
             {
@@ -138,7 +146,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
         }
     }
 
-    /// <summary>Asks stand-ins, since too few holders have answered a sloppy request.</summary>
+    /// <summary>Also reads from stand-ins, because too few owners have responded to a sloppy request.</summary>
     private async ValueTask<QuorumRecords> AddStraysAsync(
         LocalCopy copy, byte[] place, QuorumRecords gathered, bool isWrite, RecordReservation share,
         CancellationToken cancellation)
@@ -151,7 +159,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             return gathered;
         }
 
-        // The holders only seemed down, and nobody else can answer.
+        // No stand-in has the row, and the owners may only have seemed down, so wait for one of them.
         var last = await GatherAsync(copy, place, new RowOptions(R: 1), isWrite, share, cancellation)
             .ConfigureAwait(false);
         return last.IsEnough ? last : gathered;
@@ -160,7 +168,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
     private void Start(WriteRound round, Quorum quorum, LocalCopy copy, CopyRequest write, QuorumRecords? read)
     {
         var all = quorum.All;
-        // The own copy first: a hint, or a node that refills its disk, must find the record here.
+        // Write locally first: a hint, or a node that is refilling its disk, must find the record here.
         if (all.Own >= 0 && read?.HasAll(all.Own) == true)
         {
             round.Take(all.Own, isDone: true);
@@ -171,6 +179,7 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             copy.Write(intake.Write, isWritten => round.Take(all.Own, isWritten && intake.Answer.IsDone), write.Length);
         }
 
+        // Only as many writes as the quorum needs are sent at once. The others may wait briefly, to share a frame.
         var urgent = all.Next != 0 ? all.Nodes.Length : quorum.Needed - (all.Own < 0 ? 0 : 1);
         foreach (var at in parts.Peers.Order(all, PeerChannel.CopyWrites))
         {
@@ -181,13 +190,16 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
             else
             {
                 parts.Peers.To(all.Nodes[at], PeerChannel.CopyWrites).Ask(write, round, at, isUrgent: urgent-- > 0);
-                // The first phase may have waited for this node already.
+                // The read phase may already have waited for this node.
                 round.Delay(at, isDown: quorum.IsSloppy && parts.Peers.To(all.Nodes[at], PeerChannel.CopyReads).IsDown);
             }
         }
     }
 
-    /// <summary>Leaves a hint for each copy that fails. With w=1 it waits for the own disk, so that r=1 on this node shows the write.</summary>
+    /// <summary>
+    /// Collects the acknowledgements of one write, and leaves a hint for each replica that fails. With w=1 it waits for
+    /// the local disk, so that r=1 on this node returns the write.
+    /// </summary>
     private sealed class WriteRound(Quorum quorum, CopyRequest write, CopyParts parts, HandOff handOff, bool isMeasured)
         : Round(quorum, quorum.Needed == 1 ? quorum.All.Own : -1)
     {

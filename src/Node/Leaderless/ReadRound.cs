@@ -2,12 +2,17 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Asks as many copies for a row as are needed, and all the others once one of those fails or is late.</summary>
-/// <param name="quorum">The copies to reach.</param>
-/// <param name="peers">The ways to them.</param>
+/// <summary>
+/// Collects the responses to one quorum read. It first queries only as many replicas as are needed, and all the others
+/// once one of those fails or is late.
+/// </summary>
+/// <param name="quorum">The quorum that is required.</param>
+/// <param name="peers">The connections to the replicas.</param>
 /// <param name="request">The read.</param>
-/// <param name="mine">The record whose hash the request has.</param>
-/// <param name="share">The memory for the records; null when they are short.</param>
+/// <param name="mine">
+/// The local record, whose hash the request carries. A replica with the same record does not send it.
+/// </param>
+/// <param name="share">The memory for the records; null when they are small.</param>
 internal sealed class ReadRound(
     Quorum quorum, CopyPeers peers, CopyRequest request, ReadOnlyMemory<byte> mine, RecordReservation? share = null)
     : Round(quorum)
@@ -18,11 +23,13 @@ internal sealed class ReadRound(
     private int _asked;
     private volatile bool _isSuperseded;
 
-    /// <summary>Whether a replica knows a later attempt of the write that reads.</summary>
+    /// <summary>Whether a replica knows a later attempt of the write that is reading.</summary>
     public bool IsSuperseded => _isSuperseded;
 
-    /// <summary>Hands the records over. A silent copy keeps the round for seconds, and must not keep them.</summary>
-    /// <returns>The records by copy; null for a copy that has not answered.</returns>
+    /// <summary>
+    /// Returns the records and releases them here, because a silent replica keeps the round alive for seconds.
+    /// </summary>
+    /// <returns>The records by replica index; null for a replica that has not responded.</returns>
     public ReadOnlyMemory<byte>?[] TakeRecords()
     {
         lock (_order)
@@ -33,7 +40,7 @@ internal sealed class ReadRound(
         }
     }
 
-    /// <summary>Asks the other copies.</summary>
+    /// <summary>Sends the first requests.</summary>
     public void Start(bool ownCounts)
     {
         if (Quorum.All.Own >= 0)
@@ -84,9 +91,16 @@ internal sealed class ReadRound(
 
     private void Ask(int more)
     {
-        for (; more > 0 && !Task.IsCompleted && Interlocked.Increment(ref _asked) is var next && next <= _order.Length; more--)
+        for (; more > 0 && !Task.IsCompleted; more--)
         {
-            peers.To(Quorum.All.Nodes[_order[next - 1]], PeerChannel.CopyReads).Ask(request, this, _order[next - 1]);
+            var next = Interlocked.Increment(ref _asked);
+            if (next > _order.Length)
+            {
+                return;
+            }
+
+            var index = _order[next - 1];
+            peers.To(Quorum.All.Nodes[index], PeerChannel.CopyReads).Ask(request, this, index);
         }
     }
 }

@@ -4,28 +4,29 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The memory for the long records that one request works on. A short request may name a row of many MiB, so the budget
-/// of bodies does not bound this. A node that lacks a row learns its length from the first response. If no more memory
-/// is available then, the request drops what it has, waits for its turn, and asks again.
+/// Reserves memory for the large records that one request works on. A small request may name a row of many MiB, so the
+/// budget for bodies does not limit this. A node that lacks the row learns its length from the first response. If no
+/// more memory is available then, the request releases what it has, queues for a larger reservation, and reads again.
 /// </summary>
 /// <param name="pool">The budget.</param>
-/// <param name="rule">How the table keeps its rows.</param>
-/// <param name="length">How long the records are, as far as this node knows.</param>
+/// <param name="rule">The table's conflict rule.</param>
+/// <param name="length">The length of the records, as far as this node knows.</param>
 internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, long length) : IDisposable
 {
-    /// <summary>Records up to this length reserve nothing: their request takes about as much.</summary>
+    /// <summary>Records up to this length need no reservation: the request itself uses about as much.</summary>
     public const int Short = 32 << 10;
 
-    /// <summary>A request holds this node's record, another replica's, and the one that it makes of them.</summary>
+    /// <summary>A request holds three records: this node's, another replica's, and their merge.</summary>
     private const int Held = 3;
 
     /// <summary>
-    /// A merged record that was read has several objects for each element, so it takes this many times its length.
+    /// A decoded merged record has several objects for each element, so it uses this many times its length.
     /// </summary>
     private const int MergedWeight = 8;
 
     /// <summary>
-    /// What a write takes for one element or member, when concurrent writes have left the row with several branches.
+    /// The memory that a write needs for one element or member, when concurrent writes have left the row with several
+    /// branches.
     /// </summary>
     private const int PerItem = 2 << 10;
 
@@ -47,13 +48,16 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         }
     }
 
-    /// <summary>The most elements and members to which a write may bring a merged row: one request must fit.</summary>
+    /// <summary>
+    /// The maximum number of elements and members that a write may give a merged row, so that one request fits the
+    /// budget.
+    /// </summary>
     public static int MostItems(MemoryBudget pool) => (int)(pool.Maximum / PerItem);
 
     /// <summary>
-    /// Waits for memory for the longest record so far. It holds none meanwhile, or two could block each other.
+    /// Waits for memory for the largest record seen so far. It holds none meanwhile, or two requests could deadlock.
     /// </summary>
-    /// <returns>False when the wait was ended.</returns>
+    /// <returns>False if the wait was cancelled.</returns>
     public async ValueTask<bool> TakeAsync(CancellationToken cancellation)
     {
         Dispose();
@@ -79,7 +83,10 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         }
     }
 
-    /// <summary>Whether the request may keep a record. It grows for it, if that overtakes nobody who waits.</summary>
+    /// <summary>
+    /// Whether the request may keep a record of this length. The reservation grows for it, unless that would overtake a
+    /// waiting request.
+    /// </summary>
     public bool TryCover(long found)
     {
         lock (_gate)

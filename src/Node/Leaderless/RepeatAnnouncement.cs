@@ -4,7 +4,10 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Tells the replicas of a repeat, and asks what its earlier attempts did.</summary>
+/// <summary>
+/// Announces the retry of a write to the replicas before it runs. They reject its earlier attempts from then on, and
+/// report whether one of those has already read the row, and so may have written it.
+/// </summary>
 /// <seealso cref="AttemptLog"/>
 internal sealed class RepeatAnnouncement(CopyParts parts)
 {
@@ -13,14 +16,14 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
     private long _warnedAt;
     private long _warnedOfAgeAt;
 
-    /// <summary>Announces a repeat, and warns if that can't stop its earlier attempts.</summary>
+    /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
     /// <param name="table">The table's name.</param>
-    /// <param name="place">The row's place.</param>
-    /// <param name="repetition">What the client knows.</param>
-    /// <param name="options">The write's options, completed by the table's.</param>
-    /// <param name="arrivedAt">The timestamp at which the repeat reached this node.</param>
-    /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>The repetition, with what a majority of the replicas adds to it.</returns>
+    /// <param name="place">The row's storage key.</param>
+    /// <param name="repetition">What the client reports about earlier attempts.</param>
+    /// <param name="options">The write's options, with the table's defaults applied.</param>
+    /// <param name="arrivedAt">The timestamp at which the retry reached this node.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>The client's information, with what a majority of the replicas adds to it.</returns>
     public async ValueTask<Repetition?> RunAsync(
         string table, byte[] place, Repetition? repetition, RowOptions options, long arrivedAt,
         CancellationToken cancellation)
@@ -40,7 +43,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         return known;
     }
 
-    /// <summary>Warns of an attempt that has written, although its repeat was announced while it did.</summary>
+    /// <summary>Warns if an attempt has written although its retry was announced meanwhile.</summary>
     public void WarnIfSuperseded(string table, WriteAttempt? attempt)
     {
         if (attempt is { } written && parts.Own.Attempts.IsSuperseded(written))
@@ -53,7 +56,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         string table, byte[] place, Repetition repetition, RowOptions options, long arrivedAt,
         CancellationToken cancellation)
     {
-        // Older nodes neither know the question nor name their attempts.
+        // Older nodes neither know this request nor identify their attempts.
         if (parts.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
         {
             Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
@@ -78,7 +81,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
         byte[] question = [.. attempt.Encode(), .. BitConverter.GetBytes(age)];
         var request = new CopyRequest(CopyQuestion.Repeat, place, 0, question);
 
-        // With small quorums the node that gets an earlier attempt may ask nobody, so all holders are told.
+        // With small quorums, the node that gets an earlier attempt may contact no other, so all owners are notified.
         var isMajority = !quorum.IsSloppy && quorum.Needed >= holders.Majority;
         foreach (var node in holders.Nodes.Where(node => node != parts.Options.Node))
         {
@@ -124,8 +127,9 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
     }
 
     /// <summary>
-    /// The age lacks the time on the way, which has no bound. So an attempt that no replica remembers may be a
-    /// forgotten one, and a row that an attempt found missing may have had a tombstone since.
+    /// Whether the decision rests on the age that the client reported, which excludes the unbounded time in transit. An
+    /// attempt that no replica remembers may be a forgotten one, and a row that an attempt found missing may have had a
+    /// tombstone since.
     /// </summary>
     private static bool DependsOnAge(Repetition known) => known.Kind == RepeatKind.First
         || (known is { AgeMs: not null, Revision: null } && known.StatesBefore.DefaultIfEmpty().Contains(0));
@@ -134,7 +138,7 @@ internal sealed class RepeatAnnouncement(CopyParts parts)
     {
         if (answers.TrueForAll(answer => answer.Span[0] == (byte)AttemptTrace.None))
         {
-            // No earlier attempt has had its quorum, and none can get it any more.
+            // No earlier attempt has reached its quorum, and none can any more.
             return new Repetition(RepeatKind.First);
         }
 

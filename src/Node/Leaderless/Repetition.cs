@@ -10,7 +10,9 @@ internal enum RepeatKind
     /// <summary>There was none.</summary>
     First,
 
-    /// <summary>The client can't tell, and marks each attempt so. A browser repeats a request unasked.</summary>
+    /// <summary>
+    /// The client can't tell, and marks every attempt this way. A browser may retry a request by itself.
+    /// </summary>
     Maybe,
 
     /// <summary>One may have been applied.</summary>
@@ -18,18 +20,19 @@ internal enum RepeatKind
 }
 
 /// <summary>
-/// What a client knows of earlier attempts of a write. These tables keep no idempotency keys, so this is all that
-/// keeps a repeat from replacing a write that followed the first attempt.
+/// What is known about the earlier attempts of a write, from the client's <c>Idempotency-Repeat</c> header and from the
+/// replicas. Tables without a leader store no idempotency keys, so only this prevents a retry from replacing a write
+/// that followed the first attempt.
 /// </summary>
 /// <param name="Kind">Whether there were any.</param>
 internal sealed record Repetition(RepeatKind Kind)
 {
     private const long MaxAgeMs = 365L * 24 * 3600 * 1000;
 
-    /// <summary>How many milliseconds ago the first attempt began; null when the client does not say.</summary>
+    /// <summary>How many milliseconds ago the first attempt started; null if not specified.</summary>
     public long? AgeMs { get; init; }
 
-    /// <summary>The row's revision before the first attempt; 0 for none; null when the client does not say.</summary>
+    /// <summary>The row's revision before the first attempt; 0 for none; null if not specified.</summary>
     public long? Revision { get; init; }
 
     /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
@@ -45,8 +48,8 @@ internal sealed record Repetition(RepeatKind Kind)
     public bool MayBeRepeat => Kind != RepeatKind.First;
 
     /// <summary>
-    /// Reads <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
-    /// Other words count as <c>true</c>, as nodes before 0.4.0 take them.
+    /// Parses <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
+    /// Other words count as <c>true</c>, as they do on nodes before 0.4.0.
     /// </summary>
     public static Repetition Parse(string text)
     {
@@ -67,10 +70,10 @@ internal sealed record Repetition(RepeatKind Kind)
             };
     }
 
-    /// <summary>When the first attempt began, in microseconds since 1970; null when the client does not say.</summary>
+    /// <summary>When the first attempt started, in microseconds since 1970; null if not specified.</summary>
     public long? FirstAt(long now) => AgeMs is { } age ? now - (1000 * Math.Min(age, MaxAgeMs)) : null;
 
-    /// <summary>Whether a row may have been written or deleted since the first attempt began.</summary>
+    /// <summary>Whether a row may have been written or deleted since the first attempt started.</summary>
     /// <param name="row">The row.</param>
     /// <param name="record">Its record.</param>
     /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
@@ -84,19 +87,22 @@ internal sealed record Repetition(RepeatKind Kind)
             return latest > revision;
         }
 
-        // The age lacks the time that the repeat was on its way, so it decides only what the replicas can't.
-        if (StatesBefore.Count > 0 && StatesBefore.Contains(CopyRecord.StateOf(record)) is var isSame
-            && (!isSame || latest > 0))
+        // The age excludes the retry's time in transit, so it decides only what the replicas' states can't.
+        if (StatesBefore.Count > 0)
         {
-            return !isSame;
+            var isUnchanged = StatesBefore.Contains(CopyRecord.StateOf(record));
+            if (!isUnchanged || latest > 0)
+            {
+                return !isUnchanged;
+            }
         }
 
         return FirstAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);
     }
 
     /// <summary>
-    /// Whether a row of a table with <c>newest</c> is known to have been written during the call. The write then
-    /// counts as replaced by that one, whether an earlier attempt was applied or not.
+    /// Whether a row of a table with <c>newest</c> is known to have been written since the first attempt. This write
+    /// then counts as replaced by that one, whether or not an earlier attempt was applied.
     /// </summary>
     public bool IsOvertaken(RowVersions row, long now)
     {
@@ -106,7 +112,7 @@ internal sealed record Repetition(RepeatKind Kind)
         return StatesBefore.Count > 0 && latest > StatesBefore.Max() && (IsBeforeExact || latest >= FirstAt(now));
     }
 
-    /// <summary>A number that can't be read is the one with which the fewest repeats pass.</summary>
+    /// <summary>Reads a parameter. A malformed number becomes the value that lets the fewest retries through.</summary>
     private static long? NumberOf(string[] parts, string name)
     {
         if (Array.Find(parts, part => part.StartsWith(name, StringComparison.OrdinalIgnoreCase)) is not { } found)

@@ -3,23 +3,28 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Counts the answers of the copies that one request asks, until enough have come or no more will.</summary>
-/// <param name="quorum">The copies to reach.</param>
-/// <param name="awaited">A copy that is waited for even when enough others have answered; -1 for none.</param>
+/// <summary>
+/// Counts the responses of the replicas in one phase of a request. Its task completes when the quorum is reached, or no
+/// more responses are expected. Sets of replicas are bit masks.
+/// </summary>
+/// <param name="quorum">The quorum that is required.</param>
+/// <param name="awaited">
+/// The index of a replica that is waited for even when enough others have responded; -1 for none.
+/// </param>
 internal abstract class Round(Quorum quorum, int awaited = -1) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), ICopyWaiter
 {
-    // A bit for each copy: a cluster has at most 64 members.
+    // One bit for each replica: a cluster has at most 64 members.
     private ulong _ended;
     private ulong _down;
     private ulong _done;
 
-    /// <summary>The copies that have done what they were asked for.</summary>
+    /// <summary>The replicas that have succeeded.</summary>
     public ulong Done => Volatile.Read(ref _done);
 
-    /// <summary>The copies that have failed, or that seem down to a sloppy request.</summary>
+    /// <summary>The replicas that have failed, or that seem down to a sloppy request.</summary>
     public ulong Away => (Volatile.Read(ref _ended) | Volatile.Read(ref _down)) & ~Done;
 
-    /// <summary>The copies to reach.</summary>
+    /// <summary>The quorum that is required.</summary>
     protected Quorum Quorum => quorum;
 
     /// <inheritdoc/>
@@ -35,12 +40,12 @@ internal abstract class Round(Quorum quorum, int awaited = -1) : TaskCompletionS
         }
     }
 
-    /// <summary>Has the wait end with a token; the work goes on.</summary>
+    /// <summary>Makes a token end the wait. The requests continue.</summary>
     public CancellationTokenRegistration EndWith(CancellationToken cancellation) =>
         Task.IsCompleted ? default : cancellation.UnsafeRegister(static round => ((Round)round!).TrySetResult(), this);
 
-    /// <summary>Counts a copy's only answer.</summary>
-    /// <returns>How many have done it with this one; 0 when this one has not.</returns>
+    /// <summary>Counts a replica's response. Each replica must be counted only once.</summary>
+    /// <returns>How many have succeeded, including this one; 0 if this one has failed.</returns>
     protected int Count(int copy, bool isDone)
     {
         var done = isDone ? BitOperations.PopCount(Interlocked.Or(ref _done, 1ul << copy)) + 1 : 0;
@@ -53,11 +58,13 @@ internal abstract class Round(Quorum quorum, int awaited = -1) : TaskCompletionS
     private void Decide()
     {
         var (ended, done) = (Volatile.Read(ref _ended), Done);
-        // A placed table has stand-ins, so a sloppy request need not wait for a first holder.
+        // A sloppy request needs one success before it stops waiting for replicas that seem down, unless the table is
+        // placed and so has stand-ins.
         var given = done != 0 || quorum.All.IsPlaced ? ended | Volatile.Read(ref _down) : ended;
-        if (quorum.IsReachedBy(done)
+        var isFinished = quorum.IsReachedBy(done)
             ? awaited < 0 || (ended & (1ul << awaited)) != 0
-            : BitOperations.PopCount(given) == quorum.All.Nodes.Length)
+            : BitOperations.PopCount(given) == quorum.All.Nodes.Length;
+        if (isFinished)
         {
             TrySetResult();
         }

@@ -3,23 +3,25 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The copies that a request must reach. The table decides what the request leaves out.</summary>
-/// <param name="W">How many disks must have a write.</param>
-/// <param name="R">How many copies must answer a read.</param>
-/// <param name="Sloppy">Whether fewer are enough when the others are out of reach, one at least.</param>
-/// <param name="N">How many copies the client counts on.</param>
+/// <summary>The quorum options of a request to a table without a leader. Null means the table's default.</summary>
+/// <param name="W">How many replicas must store a write.</param>
+/// <param name="R">How many replicas must respond to a read.</param>
+/// <param name="Sloppy">
+/// Whether fewer are enough when the others are unreachable. At least one is always needed.
+/// </param>
+/// <param name="N">How many replicas the client expects the table to have.</param>
 internal readonly record struct RowOptions(int? W = null, int? R = null, bool? Sloppy = null, int? N = null)
 {
-    /// <summary>Stands for all copies, however many those are.</summary>
+    /// <summary>The value that means all replicas, however many there are.</summary>
     public const int All = LeaderlessSettings.All;
 
-    /// <summary>Stands for more than half of them.</summary>
+    /// <summary>The value that means more than half of them.</summary>
     public const int Majority = -2;
 
     /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
     public WriteAttempt? Attempt { get; init; }
 
-    /// <summary>Refuses numbers that a table with so many copies does not have; null when it has them.</summary>
+    /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
     public RowOutcome? Check(int copies)
     {
         if (N is not (null or All) && N != copies)
@@ -30,7 +32,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         return W > copies || R > copies ? new RowOutcome.BeyondCopies(W > copies ? "w" : "r", copies) : null;
     }
 
-    /// <summary>The same, completed by a table's.</summary>
+    /// <summary>Returns a copy with the table's defaults filled in.</summary>
     public RowOptions In(Table table)
     {
         var settings = table.Definition.Leaderless!;
@@ -44,7 +46,8 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     }
 
     /// <summary>
-    /// The quorum among some holders. A table's number means all of them in a cluster that has shrunk below it.
+    /// Computes the quorum within a replica set. In a cluster that has shrunk below a table's number, that means all
+    /// replicas.
     /// </summary>
     public Quorum QuorumOf(HolderSet all, bool isWrite)
     {
@@ -57,8 +60,8 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     }
 
     /// <summary>
-    /// After n was lowered, a partition has more holders until it has moved. A number that is all or most of n then
-    /// means all or most of those, or reads and writes could miss each other.
+    /// Resolves w or r to a count. After n was lowered, a partition has more than n owners until it has moved. A number
+    /// that is all or most of n then means all or most of those, or reads and writes might not overlap.
     /// </summary>
     private int Among(int? asked, int copies) => asked switch
     {

@@ -6,32 +6,32 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A part of a table's rows.</summary>
-/// <param name="Rows">The rows that are there, in the order asked for.</param>
-/// <param name="Rest">The keys that are left; null when there are none.</param>
+/// <summary>One page of a table's rows.</summary>
+/// <param name="Rows">The live rows, in the requested order.</param>
+/// <param name="Rest">The remaining key range; null when there is none.</param>
 internal sealed record RowPage(IReadOnlyList<(byte[] Key, ShownRow Row)> Rows, KeyRange? Rest)
 {
-    /// <summary>The work that went into rows which are not there: one for each, and one for each KiB of them.</summary>
+    /// <summary>The work spent on dead rows: one for each row, plus one for each KiB.</summary>
     public long Skipped { get; init; }
 }
 
 /// <summary>
-/// Reads the rows of a leaderless table page by page. In a table of all voters each page is
-/// this copy's own, which as many others as asked for compare with theirs:
-/// only rows that differ travel. A list is no view of one moment.
+/// Reads key ranges of a table without a leader, page by page. For a table that all voters store, it reads a local page
+/// and has the rest of the quorum compare it with theirs, so only rows that differ are transferred.
+/// <see cref="PlacedPage"/> reads placed tables. The pages are no snapshot of one moment.
 /// </summary>
 internal sealed class RowPages(CopyParts parts, CopyServer server)
 {
-    /// <summary>After so long one more copy is asked.</summary>
+    /// <summary>After this long, one more replica is queried.</summary>
     private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Reads a page.</summary>
     /// <param name="table">The table.</param>
-    /// <param name="keys">The keys that are left.</param>
-    /// <param name="descending">Whether to begin at the end.</param>
-    /// <param name="options">How many copies must answer.</param>
-    /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>The page; or why there is none.</returns>
+    /// <param name="keys">The remaining key range.</param>
+    /// <param name="descending">Whether to start at the end.</param>
+    /// <param name="options">How many replicas must respond.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>The page, or the error.</returns>
     public async ValueTask<(RowPage? Page, RowOutcome? Refusal)> ReadAsync(
         Table table, KeyRange keys, bool descending, RowOptions options, CancellationToken cancellation)
     {
@@ -52,7 +52,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         return (null, new RowOutcome.Busy());
     }
 
-    /// <summary>Brings the pages of several copies together, as far as all of them go.</summary>
+    /// <summary>Merges the pages of several replicas, over the range that all of them cover.</summary>
     public static CopyPage Merge(List<CopyPage> pages)
     {
         var covered = pages[0].Range.Descending
@@ -69,9 +69,10 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         return new CopyPage(covered, [.. covered.Descending ? merged.Values.Reverse() : merged.Values]);
     }
 
-    /// <summary>Asks copies for the first page of a range.</summary>
-    /// <returns>A page for each copy that counts, without the records that this node's page has; or why there are too
-    /// few.</returns>
+    /// <summary>Reads the first page of a range from a quorum.</summary>
+    /// <returns>
+    /// A page for each replica that counts, without the records that equal the local ones; or the error.
+    /// </returns>
     public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> AskAsync(
         Table table, PlaceRange range, RowOptions options, RecordReservation? share, CancellationToken cancellation)
     {
@@ -149,7 +150,10 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         return pages;
     }
 
-    /// <summary>The records of another copy that differ from a page's, as far as one answer goes; null when it does not answer.</summary>
+    /// <summary>
+    /// Fetches another replica's records that differ from a local page, as far as one response covers it; null if it
+    /// does not respond.
+    /// </summary>
     private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage own)
     {
         if (await parts.Peers.AskAsync(node, own.Compare(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } answer || !quorum.Trusts(answer.Completeness))
@@ -170,7 +174,7 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
         {
             if (parts.Measures.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])
             {
-                // The page outlives its share of the memory, so it must not keep the other versions of a long record.
+                // The page outlives its memory reservation, so it must not retain the other versions of a large record.
                 var isLong = record.Length - row.Value.Length > RecordReservation.Short;
                 shown.Add((place[CopyKey.TableLength..], isLong ? row with { Value = row.Value.ToArray() } : row));
             }

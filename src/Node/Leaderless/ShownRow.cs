@@ -3,22 +3,24 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A row, or a version of it, as it is shown.</summary>
+/// <summary>
+/// A row of a table without a leader, or one of its versions, decoded into the form that clients see.
+/// </summary>
 /// <param name="Revision">The time of its last write, in microseconds since 1970: it rises with each write of the row.</param>
-/// <param name="Created">The time of the write that made the row.</param>
+/// <param name="Created">The time of the write that created the row.</param>
 /// <param name="Version">How often it was written since, as far as its last writer knew.</param>
 /// <param name="Value">The row as JSON.</param>
-/// <param name="Expires">When it is gone, in microseconds since 1970; null for never.</param>
-/// <param name="Origin">Who stamped it.</param>
+/// <param name="Expires">When it expires, in microseconds since 1970; null for never.</param>
+/// <param name="Origin">The id of the replica that stamped it.</param>
 internal sealed record ShownRow(long Revision, long Created, long Version, ReadOnlyMemory<byte> Value, long? Expires, ulong Origin)
 {
-    /// <summary>The milliseconds that were left when it was read, rounded up; null for a row that stays.</summary>
+    /// <summary>The milliseconds that were left when it was read, rounded up; null if it never expires.</summary>
     public long? TtlMs { get; private init; }
 
-    /// <summary>How many other versions are open, if it is the one that reads show.</summary>
+    /// <summary>How many other versions are open, if it is the one that reads return.</summary>
     public int Conflicts { get; init; }
 
-    /// <summary>Shows a version that is no delete.</summary>
+    /// <summary>Decodes a version that is no delete.</summary>
     public static ShownRow Of(RowVersion version)
     {
         var value = CopyValue.Read(version.Content);
@@ -28,7 +30,8 @@ internal sealed record ShownRow(long Revision, long Created, long Version, ReadO
     }
 
     /// <summary>
-    /// The versions that are there at a time. Of equal ones it is the newest, for as long as one of them lasts.
+    /// The versions that are live at a time. Versions with equal values count as one: the newest, with the latest
+    /// expiry among them.
     /// </summary>
     public static List<ShownRow> Live(RowVersions row, long now)
     {

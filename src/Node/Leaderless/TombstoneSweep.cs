@@ -7,16 +7,18 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Forgets deleted and expired rows, each voter its share of them. One pass brings a tombstone to every member, and then begins a new
-/// generation. The next pass has all members refuse records that were read before that, and removes the tombstone where nothing has changed.
-/// So no older version is left on a disk or under way, however long it was delayed. An absent member delays all this.
-/// A placed partition is swept by its first holder, and only its holders get the tombstone. The other members must say
-/// that they have had no stray of it since that generation began.
+/// Removes the tombstones of deleted and expired rows, without letting an old version return. It takes two passes. The
+/// first sends a tombstone to every member, marks it, and then starts a new generation. The second makes all members
+/// reject records that were read before that generation, and removes the tombstone if it is unchanged. So no older
+/// version is left on a disk or in flight, however long it was delayed. An absent member delays all this. Each voter
+/// sweeps a share of the keys. A placed partition is swept by its first owner, and only its owners get the tombstone;
+/// the other members must confirm that they have had no hinted row of it since that generation started.
 /// </summary>
 internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
 {
     /// <summary>
-    /// The most tombstones that a pass marks. They take eight bytes each, and two passes' are in memory.
+    /// The maximum number of tombstones that a pass marks. Each takes eight bytes, and those of two passes are in
+    /// memory.
     /// </summary>
     private static readonly long _mostMarks = MemoryPlan.OfProcess.SweepMarks;
 
@@ -24,10 +26,10 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
     private long _markedIn;
     private long _kept;
 
-    /// <summary>How many tombstones the last pass left in this copy.</summary>
+    /// <summary>How many tombstones the last pass left in this replica.</summary>
     public long Kept => Volatile.Read(ref _kept);
 
-    /// <summary>Goes through all tables once. One pass runs at a time.</summary>
+    /// <summary>Makes one pass over all tables. Only one may run at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var all = parts.Gossip.Holders;
@@ -38,8 +40,10 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         }
 
         Invariant.Holds(_markedIn <= parts.Gossip.Facts.Generation, "only a generation that has begun is required");
+        // From now on, reject records that were read before the last pass marked its tombstones.
         parts.Gossip.Raise(parts.Gossip.Facts with { LeastGeneration = _markedIn });
         var first = tables.First().Created;
+        // Removing tombstones needs every member to respond. Freeing the values of expired rows needs only a majority.
         var now = AwaitsFormerDisks() ? null : await PingAsync(all, first, stop).ConfigureAwait(false);
         var agreed = now ?? await TimeOfMajorityAsync(all, first, stop).ConfigureAwait(false);
         var (marks, kept) = (new List<ulong>(), 0L);
@@ -66,7 +70,8 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
                         .ConfigureAwait(false);
                 if (forgotten is null)
                 {
-                    // A refusal costs this page alone. Once a member is away, the pass forgets nothing more.
+                    // A rejection affects only this page. But once a member is unreachable, the pass removes nothing
+                    // more.
                     marks.RemoveRange(marked, marks.Count - marked);
                     now = await PingAsync(all, table.Created, stop).ConfigureAwait(false) is null ? null : now;
                 }
@@ -81,18 +86,18 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         if (now is not null)
         {
             marks.Sort();
-            // Also without marks: a copy notices by the generations that it was set back.
+            // Start a generation even without marks, because replicas detect a rollback by the generations.
             _marks = await BeginGenerationAsync(all, first, stop).ConfigureAwait(false) ? marks : [];
         }
     }
 
     /// <summary>
-    /// After a recovery the other disks count as members that are away, until an operator resumes the moves.
+    /// After a recovery, the other disks count as unreachable members until an operator resumes the moves.
     /// </summary>
     private bool AwaitsFormerDisks() => parts.Tables.Placed.Any(table =>
         parts.Layouts.Of(table.Created) is { } layout && parts.Layouts.Settings.Holds(layout, parts.Options.Epoch));
 
-    /// <summary>Begins a generation above every member's, and tells them.</summary>
+    /// <summary>Starts a generation above every member's, and announces it to them.</summary>
     private async Task<bool> BeginGenerationAsync(CopyHolders all, long table, CancellationToken stop)
     {
         if (await PingAsync(all, table, stop).ConfigureAwait(false) is null)
@@ -107,7 +112,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         return isTold;
     }
 
-    /// <returns>How many were forgotten; null when a member did not answer.</returns>
+    /// <returns>How many tombstones were removed; null if a member did not respond.</returns>
     private async Task<int?> SweepAsync(
         Swept swept, List<KeptRow> dead, List<ulong> marks, long generation, CancellationToken stop)
     {
@@ -128,6 +133,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         var (requests, floor) = (new List<CopyRequest>(), 0L);
         foreach (var (at, row) in dead.Index())
         {
+            // A tombstone can go if the last pass marked it, and every replica has either the same record or none.
             var isRipe = mayForget && _marks.BinarySearch(swept.MarkOf(row)) >= 0
                 && answers.TrueForAll(member => member[at].Record.IsEmpty);
             if (isRipe && Tombstones.WithoutColumns(row.Record) is { } bare)
@@ -157,7 +163,8 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
     }
 
     /// <summary>
-    /// Having no stray now is too little: one that was delivered since the marks may still be under way.
+    /// Whether no other member has had hinted rows of a partition since the marks. Having none now is not enough: one
+    /// that was delivered since may still be in flight.
     /// </summary>
     private async Task<bool> HadNoStraysAsync(Swept swept, CancellationToken stop)
     {
@@ -178,13 +185,15 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         return Array.TrueForAll(answers, told => told is not null && Strays.GenerationOf(told[1]) < _markedIn);
     }
 
-    /// <summary>Exchanges the facts with every member.</summary>
-    /// <returns>The time of the slowest clock, so that one fast clock removes no row; null when a member did not answer.</returns>
+    /// <summary>Exchanges the gossip state with every member.</summary>
+    /// <returns>
+    /// The time of the slowest clock, so that one fast clock removes no row; null if a member did not respond.
+    /// </returns>
     private async Task<long?> PingAsync(CopyHolders all, long table, CancellationToken stop) =>
         (await AskAsync(all, [CopyRequest.About(CopyQuestion.Ping, table)], stop).ConfigureAwait(false))?.Min(
             member => PingReply.Of(member[0]).Time);
 
-    /// <summary>The time of the slowest clock among the voters that answer; null when they are no majority.</summary>
+    /// <summary>The time of the slowest clock among the responding voters; null if they are no majority.</summary>
     private async Task<long?> TimeOfMajorityAsync(CopyHolders all, long table, CancellationToken stop)
     {
         CopyRequest[] ping = [CopyRequest.About(CopyQuestion.Ping, table)];
@@ -194,7 +203,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         return times.Count >= all.Majority ? times.Min() : null;
     }
 
-    /// <summary>Asks all that get a partition's tombstones.</summary>
+    /// <summary>Sends requests to all replicas that get a partition's tombstones.</summary>
     private async Task<List<CopyAnswer[]>?> AskAsync(
         Swept swept, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
     {
@@ -204,7 +213,7 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
             return await AskAsync(all, requests, stop, keepsRecords).ConfigureAwait(false);
         }
 
-        // The first holder is this node, which is the last to be asked.
+        // The first owner is this node, so it comes last.
         var answers = new List<CopyAnswer[]>();
         for (var at = holders.Nodes.Length - 1; at >= 0; at--)
         {
@@ -224,7 +233,10 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
             : null;
     }
 
-    /// <summary>Asks every member. This node is the last, so it still has the tombstones that a failure leaves elsewhere.</summary>
+    /// <summary>
+    /// Sends requests to every member. This node comes last, so after a failure it still has the tombstones that remain
+    /// elsewhere.
+    /// </summary>
     private async Task<List<CopyAnswer[]>?> AskAsync(
         CopyHolders all, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
     {
@@ -251,15 +263,18 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         return parts.Gossip.Holders.Configuration == all.Configuration ? answers : null;
     }
 
-    /// <summary>A partition in one pass.</summary>
+    /// <summary>The context of one partition in one pass.</summary>
     private sealed record Swept(CopyHolders All, long Partition, HolderSet Holders, bool IsLoading)
     {
-        /// <summary>Whether this node is the one to forget a tombstone.</summary>
+        /// <summary>Whether this node is responsible for removing a tombstone.</summary>
         public bool IsOwn(KeptRow row) => Holders.IsPlaced
             ? Holders is { Own: 0, Next: 0 } && !IsLoading
             : CopyRecord.HashOf(row.Place) % (ulong)Holders.Nodes.Length == (ulong)Holders.Own;
 
-        /// <summary>A mark in a placed partition holds only while its step and the members stay the same.</summary>
+        /// <summary>
+        /// The hash by which a tombstone is marked. In a placed partition it is valid only while the step and the
+        /// members stay the same.
+        /// </summary>
         public ulong MarkOf(KeptRow row) =>
             CopyPage.HashOf(row) ^ (Holders.IsPlaced ? (ulong)(Holders.Step ^ (All.Configuration << 24)) : 0);
     }

@@ -7,69 +7,75 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A write with its stamp.</summary>
-/// <param name="Refusal">Why it is not made; null when it is.</param>
+/// <summary>The result of stamping a write: the new version and record, or a rejection.</summary>
+/// <param name="Refusal">Why the write is rejected; null if it is not.</param>
 /// <param name="Version">The version that it adds.</param>
-/// <param name="Record">The row's record with it.</param>
-/// <param name="Alone">The context that replaces it, when no other version is open beside it; otherwise null.</param>
+/// <param name="Record">The row's new record.</param>
+/// <param name="Alone">The context that replaces this version, if no other version is open; otherwise null.</param>
 internal readonly record struct Stamped(
     RowOutcome? Refusal, RowVersion? Version = null, ReadOnlyMemory<byte> Record = default, Seen? Alone = null)
 {
-    /// <summary>How many versions of other writers it leaves in the row.</summary>
+    /// <summary>How many versions of other writers remain in the row.</summary>
     public int Others { get; init; }
 
-    /// <summary>What each of its steps has made of a sum; empty for a step that adds to none.</summary>
+    /// <summary>For each of its steps, the resulting sum; empty for a step that adds to none.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
 }
 
-/// <summary>A write of a row that has no stamp yet.</summary>
+/// <summary>
+/// Turns a client's write into a new version of a row in a table without a leader, once the row was read from a quorum.
+/// <see cref="Replace"/> serves tables in which the newest version wins. <see cref="Add"/> serves those that keep
+/// concurrent versions or merge them.
+/// </summary>
 /// <param name="Table">Its table's definition.</param>
-/// <param name="Wanted">What the client wants.</param>
-/// <param name="Clock">The times of writes.</param>
-/// <param name="MostItems">The most elements and members to which it may bring a merged row.</param>
+/// <param name="Wanted">The client's write.</param>
+/// <param name="Clock">Assigns timestamps.</param>
+/// <param name="MostItems">The maximum number of elements and members that it may give a merged row.</param>
 internal readonly record struct VersionedWrite(
     TableDefinition Table, WantedWrite Wanted, CopyClock Clock, int MostItems)
 {
-    /// <summary>A write that has waited for more microseconds takes the time of its beginning.</summary>
+    /// <summary>A write that was delayed for more than this many microseconds is stamped with its start time.</summary>
     private const long MaxDelay = 100_000;
 
-    /// <summary>The versions that its writer was shown; null when it does not say.</summary>
+    /// <summary>The versions that the client has read, from its context; null without a context.</summary>
     public Seen? Replaced { get; init; }
 
-    /// <summary>What its writer was shown of a merged row; null when it does not say.</summary>
+    /// <summary>What the client has read of a merged row; null without a context.</summary>
     public ReadContext? Read { get; init; }
 
-    /// <summary>The time at which it began to ask the copies.</summary>
+    /// <summary>The time at which its read phase started.</summary>
     public long BeganAt { get; init; }
 
-    /// <summary>Whether a majority of the copies told what they have.</summary>
+    /// <summary>Whether a majority of the replicas responded in the read phase.</summary>
     public bool HasMajority { get; init; }
 
-    /// <summary>Whether this node does not hold the row, and so draws a new origin after each hand-over.</summary>
+    /// <summary>Whether this node does not own the row, and so needs a new origin after each handoff.</summary>
     public bool IsStandIn { get; init; }
 
     /// <summary>
-    /// Whether it may go to stand-ins though nobody within reach knows the row. What depends on the row can't: a patch,
-    /// and a delete that removes only what it has seen.
+    /// Whether it may go to stand-ins although no reachable replica knows the row. A write that depends on the row may
+    /// not: a patch, and a delete that removes only what it has seen.
     /// </summary>
     public bool MayBeBlind(Quorum quorum) => quorum is { IsSloppy: true, All.IsPlaced: true }
         && (Wanted.Value is not null || Wanted.Defaults is not null
             || (Wanted.IsDelete && (Table.Conflicts == ConflictRule.Newest || Wanted.Context is not null)));
 
     /// <summary>
-    /// Whether its sender can't tell if it is a repeat, and the row may show an earlier attempt. A second one would
-    /// undo what others did since. A put without a context counts as one whose writer found no row.
+    /// Whether the client can't tell if this is a retry, and the row may reflect an earlier attempt. A second attempt
+    /// would undo what others did since. A put without a context counts as one whose client found no row.
     /// </summary>
-    /// <param name="isThere">Whether the row is there.</param>
-    /// <param name="hasChanged">Whether it was written or deleted since the read of the context.</param>
+    /// <param name="isThere">Whether the row exists.</param>
+    /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayFollowItself(bool isThere, bool hasChanged) =>
         Wanted is { Repetition.Kind: RepeatKind.Maybe, Steps: null }
         && (Wanted.IsDelete ? isThere && hasChanged : hasChanged || (isThere && Replaced is null));
 
-    /// <summary>Makes the only version of a row, with a time after the row's and after <paramref name="floor"/>.</summary>
+    /// <summary>
+    /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>.
+    /// </summary>
     public Stamped Replace(RowVersions row, ulong origin, long floor)
     {
-        // A repeat takes the time of its first attempt, so it loses to a later write that this node has not seen.
+        // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
         var time = Wanted.Repetition?.FirstAt(Clock.Now) is { } first
             ? Math.Max(first, latest + 1)
@@ -79,7 +85,7 @@ internal readonly record struct VersionedWrite(
             time = Math.Max(BeganAt, latest + 1);
         }
 
-        // A stored row may have any time, also the last one.
+        // A stored row may have any time, even the maximum.
         Invariant.Holds(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
 
 #if CHAOS
@@ -89,10 +95,10 @@ internal readonly record struct VersionedWrite(
         return new Stamped(null, version, CopyRecord.Encode(version));
     }
 
-    /// <summary>Adds a version beside the others, or merges it into the columns.</summary>
+    /// <summary>Adds a version next to the concurrent ones, or merges it into the columns.</summary>
     public Stamped Add(RowVersions row, ulong origin, long floor)
     {
-        // Stand-ins leave half of the row's origins to its holders.
+        // Stand-ins leave half of the row's origins to its owners.
         var max = IsStandIn ? CopyRecord.MaxOrigins / 2 : CopyRecord.MaxOrigins;
         if (!Wanted.IsDelete && row.Seen.Origins.Length >= max && !row.Seen.Has(Stamp.At(1, origin)))
         {
@@ -117,13 +123,13 @@ internal readonly record struct VersionedWrite(
         catch (Exception damaged)
             when (damaged is JsonException or InvalidOperationException or IndexOutOfRangeException)
         {
-            // This runs on the thread that writes all rows of the copy.
+            // Don't throw: this runs on the thread that writes all rows of the replica.
             return new Stamped(new RowOutcome.Unreadable());
         }
     }
 
-    /// <summary>What the write says beside its value.</summary>
-    /// <param name="before">The version that the row shows so far; null for none.</param>
+    /// <summary>Builds the new version's metadata: creation time, write count and expiry.</summary>
+    /// <param name="before">The row's current version; null for none.</param>
     /// <param name="stamp">The write's stamp.</param>
     public CopyValue HeadAfter(RowVersion? before, in Stamp stamp)
     {
@@ -151,7 +157,10 @@ internal readonly record struct VersionedWrite(
         return new RowVersion(stamp, IsDelete: false, (HeadAfter(before, stamp) with { Value = value }).Encode());
     }
 
-    /// <summary>Versions that have expired or say the same go too. Nobody is shown them, so they would pile up with each heartbeat.</summary>
+    /// <summary>
+    /// Adds a version to the concurrent ones. Those that have expired or have the same value are dropped too: clients
+    /// never see them, so they would pile up with each heartbeat write.
+    /// </summary>
     private Stamped Beside(RowVersions row, RowVersion version)
     {
         var (replaced, now) = (Replaced ?? (version.IsDelete ? row.Seen : Seen.Nothing), Clock.Now);
@@ -168,7 +177,7 @@ internal readonly record struct VersionedWrite(
             }
             else if (ExpiryOf(other) > ExpiryOf(version))
             {
-                // The other writer's row must last as long as it was promised to.
+                // The other writer's value must last as long as its TTL promised.
                 var content = CopyValue.Read(version.Content).Until(ShownRow.Of(other).Expires, version.Stamp.Time);
                 version = version with { Content = content.Encode() };
             }

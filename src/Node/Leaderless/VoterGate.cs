@@ -2,12 +2,16 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Holds a change of the voters back, on the leader, until it can lose no row.</summary>
+/// <summary>
+/// Delays a change of the voters, on the leader, until no table that all voters store can lose a row by it. A majority
+/// of the remaining voters must have caught up since the last change, and the node itself must have fetched or
+/// delivered its rows.
+/// </summary>
 internal sealed class VoterGate(CopyParts parts, CopyServer server)
 {
     private const string Look = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
 
-    /// <summary>How long one request waits for the copies.</summary>
+    /// <summary>How long one request waits for the replicas.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -27,7 +31,8 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         var ready = isAlive ? AwaitAsync(node, CopyRequest.About(CopyQuestion.Prepare, newest), limit.Token) : Task.FromResult(true);
 
-        // Majorities overlap across one change only. So a majority must have all that was acknowledged before the last one.
+        // Majorities overlap across only one change. So a majority must have everything that was acknowledged before
+        // the last one.
         var settled = 0;
         var question = CopyRequest.About(CopyQuestion.Settled, newest);
         var answers = staying.Select(other => AwaitAsync(other, question, limit.Token)).ToList();

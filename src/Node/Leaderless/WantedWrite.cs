@@ -22,39 +22,43 @@ internal enum StepKind
 /// <param name="Json">The patch, the amount or the element.</param>
 internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMemory<byte> Json);
 
-/// <summary>What a client wants of a row. Without a value and without steps it removes the row.</summary>
+/// <summary>
+/// A client's write to a row of a table without a leader: a put, a list of steps, or with neither, a delete.
+/// </summary>
 internal sealed record WantedWrite
 {
     private const long PerItem = 24;
 
-    /// <summary>The whole row as it is kept.</summary>
+    /// <summary>The complete new row, in its stored form.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
 
-    /// <summary>The changes of a merged row, which happen together.</summary>
+    /// <summary>The changes of a merged row, which are applied atomically.</summary>
     public IReadOnlyList<RowStep>? Steps { get; init; }
 
-    /// <summary>What <see cref="Steps"/> make a missing row of; null when they need a row.</summary>
+    /// <summary>
+    /// The default row that <see cref="Steps"/> start from if the row is missing; null if it must exist.
+    /// </summary>
     public ReadOnlyMemory<byte>? Defaults { get; init; }
 
-    /// <summary>The most bytes to which <see cref="Steps"/> may bring the row.</summary>
+    /// <summary>The maximum length of the row after <see cref="Steps"/>.</summary>
     public int LongestValue { get; init; } = int.MaxValue;
 
     /// <summary>
-    /// How long the row is to be there; 0 for ever. With null, steps keep its expiry, and the table decides for the
-    /// rest.
+    /// The row's TTL; 0 for no expiry. With null, steps keep the current expiry, and other writes use the table's
+    /// default.
     /// </summary>
     public long? TtlMs { get; init; }
 
-    /// <summary>The context of what the writer was shown; null when it does not say.</summary>
+    /// <summary>The token for the versions that the client has read; null if not specified.</summary>
     public string? Context { get; init; }
 
-    /// <summary>What the client knows of earlier attempts; null when it says nothing.</summary>
+    /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
     public Repetition? Repetition { get; init; }
 
-    /// <summary>Cancelled when the client has given this attempt up, and may have repeated it elsewhere.</summary>
+    /// <summary>Cancelled when the client has abandoned this attempt, and may have retried elsewhere.</summary>
     public CancellationToken Abandoned { get; init; }
 
-    /// <summary>The timestamp at which it reached this node, if it has waited for a turn since.</summary>
+    /// <summary>The timestamp at which it reached this node, if it has waited for a permit since.</summary>
     public long? ArrivedAt { get; init; }
 
     /// <summary>The bytes of its value or steps.</summary>
@@ -66,7 +70,9 @@ internal sealed record WantedWrite
     /// <summary>Whether it removes the row.</summary>
     public bool IsDelete => Value is null && Steps is null;
 
-    /// <summary>About how many bytes it may add to a merged record, which has a stamp beside each element.</summary>
+    /// <summary>
+    /// Approximately how many bytes it may add to a merged record, which stores a stamp with each element.
+    /// </summary>
     public long MergedLength => LengthOf(Value ?? default) + (Steps?.Sum(static step => LengthOf(step.Json)) ?? 0);
 
     private static long LengthOf(ReadOnlyMemory<byte> json) => json.Length + (PerItem * json.Span.Count((byte)','));

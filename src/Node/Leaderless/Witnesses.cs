@@ -4,14 +4,15 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The members that remember how far this replica has written, and so can tell it that its folder was set back. The
-/// node greets them after its start, and tells them of its writes.
+/// Detects a rollback of this node's folder with the help of a few other members, the witnesses. Each remembers how far
+/// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame. The node contacts them
+/// after its start, and keeps them informed of its writes.
 /// </summary>
 internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPeers peers, TimeProvider time)
 {
     private const int MaxCount = 4;
 
-    /// <summary>A node that reaches nobody serves its own rows after so long.</summary>
+    /// <summary>A node that reaches no witness serves its own rows after this long.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -19,8 +20,8 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
     private volatile bool _haveAllAnswered;
 
     /// <summary>
-    /// Whether the folder is older than this process, and a witness has not answered since the start. That witness may
-    /// be the only one with a write that the folder has lost.
+    /// Whether the folder is older than this process, and some witness has not responded since the start. That witness
+    /// may be the only one that knows of a write that the folder has lost.
     /// </summary>
     public bool MayBeSetBack
     {
@@ -35,14 +36,14 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
         }
     }
 
-    /// <summary>Those that may not know this replica's mark.</summary>
+    /// <summary>The witnesses that may not know this replica's current mark.</summary>
     public IEnumerable<string> Untold => All.Where(node => _told.GetValueOrDefault(node) != own.Open().Mark);
 
-    /// <summary>The voters come first.</summary>
+    /// <summary>The witnesses: the first other members, voters first.</summary>
     private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxCount);
 
     /// <summary>
-    /// Holds a request back until a folder from before the start has met a witness, or none is within reach.
+    /// Delays a request until a folder from before the start was checked by a witness, or none is reachable.
     /// </summary>
     public async ValueTask AwaitGreetingAsync(CancellationToken cancellation)
     {
@@ -57,7 +58,7 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
         }
     }
 
-    /// <summary>Exchanges marks with all of them, until the first has answered.</summary>
+    /// <summary>Exchanges marks with all witnesses, until the first has responded.</summary>
     public async Task GreetAsync(CancellationToken stop)
     {
         await foreach (var told in Task.WhenEach(All.Select(node => TellAsync(node, stop))).ConfigureAwait(false))
@@ -74,11 +75,11 @@ internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPee
         }
     }
 
-    /// <summary>Exchanges marks with one of them.</summary>
-    /// <returns>Whether it has answered.</returns>
+    /// <summary>Exchanges marks with one witness.</summary>
+    /// <returns>Whether it has responded.</returns>
     public async Task<bool> TellAsync(string node, CancellationToken stop)
     {
-        // Every version rejects a read of table 0 at once. The head of the frame is what matters.
+        // Every version rejects a read of table 0 at once. Only the marks in the frame's prefix matter.
         var mark = own.Open().Mark;
         var answer = await peers.AskAsync(node, CopyRequest.About(CopyQuestion.Read, 0), PeerChannel.CopyComparisons)
             .WaitAsync(stop).ConfigureAwait(false);

@@ -3,14 +3,17 @@ using System.Text;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>One attempt of a write that its client may repeat.</summary>
+/// <summary>
+/// Identifies one attempt of a write that its client may retry, so that replicas can order the attempts. See
+/// <see cref="AttemptLog"/>.
+/// </summary>
 /// <param name="Write">The id that all attempts of the write share.</param>
 /// <param name="AgeMs">How long after the first attempt this one was sent; 0 for the first.</param>
 internal readonly record struct WriteAttempt(ulong Write, long AgeMs)
 {
     private const int Length = sizeof(ulong) + sizeof(long);
 
-    /// <summary>The attempt that a request is; null if nothing orders it among the others.</summary>
+    /// <summary>Identifies a request's attempt; null if it can't be ordered among the others.</summary>
     public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, Repetition? repetition)
     {
         if (idempotencyKey is null || repetition is { MayBeRepeat: true, AgeMs: null })

@@ -5,9 +5,9 @@ namespace RaftCluster.Node.Leases;
 
 /// <summary>
 /// Ends the leases of lock requests whose clients have gone. Each end rewrites the lock's row with all its waiters, so
-/// one proposal is under way at a time, and the leases that come meanwhile share the next one.
+/// one proposal is in flight at a time, and the leases that arrive meanwhile share the next one.
 /// </summary>
-/// <param name="consensus">The port to agreement.</param>
+/// <param name="consensus">Proposes the ends.</param>
 /// <param name="time">The clock.</param>
 internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
 {
@@ -19,7 +19,9 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
     private List<long> _next = [];
     private Task _last = Task.CompletedTask;
 
-    /// <summary>Ends when their proposal has. A lease that it could not end runs out.</summary>
+    /// <summary>
+    /// Ends leases, and completes when their proposal has. A lease that could not be ended expires later.
+    /// </summary>
     public Task EndAsync(IEnumerable<long> leases)
     {
         lock (_gate)
@@ -50,7 +52,9 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
         }
     }
 
-    /// <summary>Later leases begin a new batch, also after the job of this one has failed.</summary>
+    /// <summary>
+    /// Closes a batch, so that later leases start a new one. Also called when the batch's job has failed.
+    /// </summary>
     private void Close(List<long> batch)
     {
         lock (_gate)

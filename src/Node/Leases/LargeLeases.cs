@@ -26,16 +26,16 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <summary>The fences of the request, which each step must pass.</summary>
     public ImmutableArray<Fence> Fences { get; init; } = [];
 
-    /// <summary>Leaves a lease that exceeds the budget with the rows of one step.</summary>
+    /// <summary>Removes rows of a lease that exceeds the budget, until only those of one step are left.</summary>
     /// <param name="id">The lease.</param>
-    /// <param name="term">The term in which it ran out; 0 when it is revoked.</param>
-    /// <param name="cancellation">Gives up.</param>
-    /// <param name="room">The <see cref="EntryCost"/> that a step, and the end, may have.</param>
-    /// <returns>Null when the lease can be ended now; otherwise the answer for its end.</returns>
+    /// <param name="term">The Raft term in which it expired; 0 when it is revoked.</param>
+    /// <param name="cancellation">Cancels the steps.</param>
+    /// <param name="room">The maximum <see cref="EntryCost"/> of a step, and of the end.</param>
+    /// <returns>Null when the lease can be ended now; otherwise the result to report for its end.</returns>
     public async ValueTask<Proposal?> TrimAsync(
         long id, long term, CancellationToken cancellation, long room = long.MaxValue)
     {
-        // Puts that are under way together can take a lease a little beyond the budget.
+        // Concurrent puts can take a lease slightly beyond the budget.
         var most = budget + (budget / 8);
         for (; NextStep(id, term, most, room) is { } step; most = Math.Min(budget, Step))
         {
@@ -53,10 +53,10 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                     _removed += ended.Rows;
                     break;
                 case Proposal.TooNew:
-                    // A member of 0.2.0 knows no steps.
+                    // A member of version 0.2.0 can't apply steps.
                     return null;
                 case Proposal.NoRoom when term > 0:
-                    // No client waits for an expiry, and the keeper goes on from here.
+                    // No client waits for an expiry, and the lease service resumes it later.
                     return answer;
                 default:
                     return Conclude(answer);
@@ -67,8 +67,8 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     }
 
     /// <summary>
-    /// Adds the steps to the answer for the last entry. A refusal after the first step must not say that nothing
-    /// was done.
+    /// Adds the steps' rows to the result of the last entry. A rejection after the first step becomes unknown, because
+    /// some rows were removed.
     /// </summary>
     public Proposal Conclude(Proposal last) => last switch
     {

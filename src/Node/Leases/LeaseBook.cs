@@ -2,25 +2,33 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leases;
 
-/// <summary>A lease whose time is over.</summary>
+/// <summary>A lease that has expired.</summary>
 /// <param name="Id">Its id.</param>
-/// <param name="Created">The revision that made it: a client may choose the id of a lease that has ended for another one.</param>
+/// <param name="Created">
+/// The revision that created it. It is needed because a client may reuse the id of a lease that has ended.
+/// </param>
 internal readonly record struct DueLease(long Id, long Created)
 {
-    /// <summary>The end of leases, in words that members of earlier versions know, unless a client has chosen one of the ids.</summary>
-    public static Operation.EndLeases End(List<DueLease> leases, long term) => new([.. leases.Select(static lease => lease.Id)], term)
+    /// <summary>
+    /// The operation that ends leases. It uses the form that older members can apply, unless a client has chosen one of
+    /// the ids.
+    /// </summary>
+    public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) => new([.. leases.Select(static lease => lease.Id)], raftTerm)
     {
         Created = leases.TrueForAll(static lease => lease.Id == lease.Created) ? [] : [.. leases.Select(static lease => lease.Created)],
     };
 }
 
 /// <summary>
-/// When each lease ends, as one leader counts. A lease has one place in a heap, which is moved only when it comes up, so
-/// that keeping a lease alive costs a look-up and no more. Moments are times since some fixed one. Not thread-safe.
+/// The expiry times of all leases, as one leader counts them. Each lease has an item in a heap, which is moved only
+/// when it reaches the top, so a keep-alive costs only a lookup. Times are offsets from a fixed moment. Not
+/// thread-safe.
 /// </summary>
 internal sealed class LeaseBook
 {
-    /// <summary>How many places of leases that ended early the heap may hold beyond those it needs.</summary>
+    /// <summary>
+    /// How many stale items, of leases that ended early, the heap may have beyond twice the number of leases.
+    /// </summary>
     private const int SpareRoom = 1024;
 
     private readonly Dictionary<long, Entry> _leases = [];
@@ -29,13 +37,13 @@ internal sealed class LeaseBook
     /// <summary>How many leases there are.</summary>
     public int Count => _leases.Count;
 
-    /// <summary>How many places the heap has.</summary>
+    /// <summary>The number of items in the heap.</summary>
     public int Places => _due.Count;
 
-    /// <summary>When to look again; null when nothing will come up. It may be too early, never too late.</summary>
+    /// <summary>When to check again; null when nothing can expire. It may be too early, but never too late.</summary>
     public TimeSpan? Next => _due.TryPeek(out _, out var at) ? at : null;
 
-    /// <summary>Notes a lease with a full term from <paramref name="now"/> on. One that is known stays as it is.</summary>
+    /// <summary>Adds a lease with its full TTL from <paramref name="now"/> on. A known lease stays unchanged.</summary>
     public void Add(long id, long created, TimeSpan term, TimeSpan now)
     {
         if (!_leases.TryGetValue(id, out var known) || known.Created < created)
@@ -45,7 +53,7 @@ internal sealed class LeaseBook
         }
     }
 
-    /// <summary>Lets a lease last until a moment at least, also if it is new or its end was proposed.</summary>
+    /// <summary>Extends a lease to at least a given time, even if it is new or its end was proposed.</summary>
     public void Renew(long id, long created, TimeSpan term, TimeSpan ends)
     {
         if (!_leases.TryGetValue(id, out var known))
@@ -63,7 +71,7 @@ internal sealed class LeaseBook
         }
     }
 
-    /// <summary>Lets a lease never run out, because another site counts its time. It shows a full term.</summary>
+    /// <summary>Keeps a lease from expiring, because another site counts its time. It reports its full TTL.</summary>
     public void Pin(long id, long created)
     {
         if (_leases.TryGetValue(id, out var lease) && lease.Created == created)
@@ -72,8 +80,8 @@ internal sealed class LeaseBook
         }
     }
 
-    /// <summary>The lease is no more.</summary>
-    /// <returns>False when that is long known, and another one may have its id.</returns>
+    /// <summary>Removes a lease that has ended.</summary>
+    /// <returns>False when it was already removed, and another lease may have its id.</returns>
     public bool Remove(long id, long created)
     {
         if (!_leases.TryGetValue(id, out var known) || known.Created != created)
@@ -84,7 +92,7 @@ internal sealed class LeaseBook
         _leases.Remove(id);
         if (_due.Count > (2 * _leases.Count) + SpareRoom)
         {
-            // Leases that are ended long before their time would fill the heap until then.
+            // Rebuild the heap, because leases that end early would otherwise fill it until their expiry times.
             _due = new PriorityQueue<long, TimeSpan>(
                 _leases.Where(lease => !lease.Value.IsEnding).Select(lease => (lease.Key, lease.Value.Ends)));
         }
@@ -92,7 +100,7 @@ internal sealed class LeaseBook
         return true;
     }
 
-    /// <summary>Gives a lease a full term from <paramref name="from"/> on; never takes away what it has.</summary>
+    /// <summary>Gives a lease its full TTL from <paramref name="from"/> on. It never shortens the lease.</summary>
     /// <returns>False when there is no such lease, or it is being ended.</returns>
     public bool KeepAlive(long id, TimeSpan from)
     {
@@ -101,13 +109,13 @@ internal sealed class LeaseBook
             return false;
         }
 
-        // Its place in the heap is now too early, and is moved when it comes up.
+        // Its item in the heap is now too early, and is moved when it reaches the top.
         lease.Ends = Later(lease.Ends, from + lease.Term);
         lease.WasKept = true;
         return true;
     }
 
-    /// <summary>Ends a lease earlier, unless somebody has kept it alive since it was noted.</summary>
+    /// <summary>Moves a lease's expiry earlier, unless it was kept alive since it was added.</summary>
     public void Shorten(long id, long created, TimeSpan ends)
     {
         if (_leases.TryGetValue(id, out var lease) && lease.Created == created && !lease.WasKept && ends < lease.Ends)
@@ -117,7 +125,7 @@ internal sealed class LeaseBook
         }
     }
 
-    /// <summary>Keeps a lease alive until it is let go as often as it was held.</summary>
+    /// <summary>Keeps a lease alive until each hold is released.</summary>
     /// <returns>False when there is no such lease, or it is being ended.</returns>
     public bool Hold(long id)
     {
@@ -131,7 +139,7 @@ internal sealed class LeaseBook
         return true;
     }
 
-    /// <summary>Lets a lease go that was held: it has a full term from then on.</summary>
+    /// <summary>Releases a hold. The lease has its full TTL from then on.</summary>
     public void LetGo(long id, TimeSpan now)
     {
         if (_leases.TryGetValue(id, out var lease) && lease.Holds > 0)
@@ -141,13 +149,13 @@ internal sealed class LeaseBook
         }
     }
 
-    /// <summary>A lease's term, and when it ends; null when there is no such lease.</summary>
+    /// <summary>A lease's TTL and expiry time; null when there is no such lease.</summary>
     public (TimeSpan Term, TimeSpan Ends, bool IsEnding)? Look(long id, TimeSpan now) =>
         _leases.TryGetValue(id, out var lease)
             ? (lease.Term, lease.Holds > 0 ? Later(lease.Ends, now + lease.Term) : lease.Ends, lease.IsEnding)
             : null;
 
-    /// <summary>Whether a lease lives because somebody has kept it alive.</summary>
+    /// <summary>Whether a lease is alive because of a keep-alive or a hold.</summary>
     public bool IsKeptAlive(long id, TimeSpan now) =>
         _leases.TryGetValue(id, out var lease) && lease is { WasKept: true, IsEnding: false } && lease.Ends > now;
 
@@ -157,9 +165,11 @@ internal sealed class LeaseBook
     /// <summary>Whether a lease is still there, and still being ended.</summary>
     public bool IsEnding(DueLease due) => _leases.TryGetValue(due.Id, out var lease) && lease.Created == due.Created && lease.IsEnding;
 
-    /// <summary>Takes the leases whose time is over: they can't be kept alive any more.</summary>
+    /// <summary>
+    /// Returns the expired leases, and marks them as ending, so that they can't be kept alive any more.
+    /// </summary>
     /// <param name="now">The moment.</param>
-    /// <param name="most">How many at most.</param>
+    /// <param name="most">The maximum number.</param>
     public List<DueLease> TakeDue(TimeSpan now, int most)
     {
         var due = new List<DueLease>();
@@ -189,7 +199,10 @@ internal sealed class LeaseBook
         return due;
     }
 
-    /// <summary>What was taken is certainly not ended: each can be kept alive again until <paramref name="until"/>.</summary>
+    /// <summary>
+    /// Takes back leases whose end was certainly not proposed. Each can be kept alive again until
+    /// <paramref name="until"/>.
+    /// </summary>
     public void PutBack(IEnumerable<DueLease> leases, TimeSpan until)
     {
         foreach (var due in leases.Where(IsEnding))

@@ -10,7 +10,7 @@ public sealed partial class LeaseKeeper
     /// <summary>Waits until a restored site has its new id, since the end of a merged row is a write of it.</summary>
     internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
 
-    /// <summary>Whether this leader has taken a keep-alive of a lease, and the lease still lives.</summary>
+    /// <summary>Whether this leader has received a keep-alive for a lease that is still alive.</summary>
     internal bool IsKeptAlive(long id)
     {
         lock (_gate)
@@ -19,7 +19,7 @@ public sealed partial class LeaseKeeper
         }
     }
 
-    /// <summary>Counts to the deadlines of shared rows anew, after the cluster's time was set forward.</summary>
+    /// <summary>Recomputes the expiry times of shared rows, after the cluster's time has moved forward.</summary>
     internal void RecountDeadlines() => Volatile.Read(ref _tenure)?.Recounts.Writer.TryWrite(true);
 
     /// <inheritdoc/>
@@ -52,8 +52,8 @@ public sealed partial class LeaseKeeper
     }
 
     /// <summary>
-    /// Counts the leases of shared rows to their deadlines, in place of a full term. Finding them reads the versions of
-    /// each row, so no request waits for that.
+    /// Makes the leases of shared rows expire at their deadlines, instead of after a full TTL. Finding them reads the
+    /// versions of each row, so no request waits for that.
     /// </summary>
     private async Task KeepDeadlinesAsync(Tenure tenure)
     {

@@ -23,8 +23,8 @@ public sealed partial class LeaseKeeper
     }
 
     /// <summary>
-    /// Ends the leases whose rows the disks have no room for as history, step by step as the room comes back. No other
-    /// lease waits for them.
+    /// Ends the leases whose removal needs more disk space for history than there is, step by step as space is
+    /// reclaimed. No other lease waits for them.
     /// </summary>
     private async Task EndPostponedAsync(Tenure tenure)
     {
@@ -36,7 +36,7 @@ public sealed partial class LeaseKeeper
                 var answer = await TryEndAsync(tenure, [lease], steps, room).ConfigureAwait(false);
                 if (answer is Proposal.NoRoom { Most: { } most } && most / 2 < room)
                 {
-                    // Half of it, since each step leaves less.
+                    // Use half of it, because each step leaves less space.
                     room = most / 2;
                 }
                 else if (answer is not Proposal.Done)
@@ -67,7 +67,7 @@ public sealed partial class LeaseKeeper
     }
 
     /// <summary>
-    /// Parts leases so that each part but a single lease has <see cref="LeaseRecord.MaximumRows"/> at most.
+    /// Splits leases into groups of at most <see cref="LeaseRecord.MaximumRows"/> rows. A single lease may exceed that.
     /// </summary>
     /// <remarks>Rows count by the memory that their removal takes, so a long key counts as several.</remarks>
     private List<List<DueLease>> Divide(List<DueLease> leases)
@@ -91,7 +91,7 @@ public sealed partial class LeaseKeeper
         return parts;
     }
 
-    /// <summary>Has leases ended, or finds out that they are not.</summary>
+    /// <summary>Proposes the end of leases, and retries until the outcome is known.</summary>
     private async Task EndAsync(Tenure tenure, List<DueLease> leases)
     {
         var steps = new LargeLeases(_consensus, _store, Budget);
@@ -109,7 +109,7 @@ public sealed partial class LeaseKeeper
                     leases = leases[(leases.Count / 2)..];
                     break;
                 case Proposal.NotLeader or Proposal.Overloaded or Proposal.TooNew:
-                    // Certainly not in any log: until it is tried again, a keep-alive still counts.
+                    // The end is certainly in no log, so a keep-alive still counts until the next attempt.
                     lock (_gate)
                     {
                         tenure.Book.PutBack(leases, Now + Pause);
@@ -129,10 +129,10 @@ public sealed partial class LeaseKeeper
         }
     }
 
-    /// <param name="tenure">The term of office.</param>
+    /// <param name="tenure">This term's state.</param>
     /// <param name="leases">The leases.</param>
     /// <param name="steps">Removes the rows of a single lease that is too large.</param>
-    /// <param name="room">The <see cref="EntryCost"/> from which on it is.</param>
+    /// <param name="room">The <see cref="EntryCost"/> above which a lease is too large.</param>
     private async Task<Proposal> TryEndAsync(Tenure tenure, List<DueLease> leases, LargeLeases steps, long room)
     {
         using var limit = new CancellationTokenSource(ProposalTimeout, _time);

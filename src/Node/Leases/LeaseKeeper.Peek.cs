@@ -3,8 +3,8 @@ namespace RaftCluster.Node.Leases;
 public sealed partial class LeaseKeeper
 {
     /// <summary>
-    /// What is left of a lease as this node counts, without proof that it leads; null when it does not count that
-    /// lease.
+    /// A lease's remaining time as this node counts it, without confirming its leadership; null when it does not track
+    /// that lease.
     /// </summary>
     public TimeSpan? Peek(long id)
     {

@@ -8,21 +8,25 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Leases;
 
 /// <summary>
-/// Counts the time of leases, on the leader alone, and proposes the end of those whose time is over, so that all nodes end them at the same
-/// place in history. Keep-alives are not logged: a new leader gives every lease a full term before it ends any. One timer serves all.
+/// Tracks the expiry of leases on the leader, and proposes the end of expired ones, so that all nodes end them at the
+/// same revision. Keep-alives are not written to the log; instead a new leader gives every lease its full TTL before it
+/// ends any. One timer serves all leases.
 /// </summary>
 public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
 {
-    /// <summary>The most leases that one log entry ends: what it deletes becomes one revision, so the rows are bounded too.</summary>
+    /// <summary>
+    /// The maximum number of leases that one log entry ends. All that it deletes becomes one revision, so the rows are
+    /// bounded too.
+    /// </summary>
     internal const int MostAtOnce = 512;
 
     /// <summary>How long a proposal may take before it is made again.</summary>
     internal static readonly TimeSpan ProposalTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long after a proposal that failed, or may have, the next is made.</summary>
+    /// <summary>The pause after a proposal that failed, or may have.</summary>
     internal static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
-    // A timer takes no more than 49 days, and a lease may last 285 years. Looking too early does no harm.
+    // A timer allows at most 49 days, and a lease may last 285 years. Checking too early does no harm.
     private static readonly TimeSpan _longestWait = TimeSpan.FromDays(1);
 
     private readonly IConsensus _consensus;
@@ -36,10 +40,10 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
     private Tenure? _tenure;
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Makes a keeper, which does nothing before <see cref="Start"/>.</summary>
-    /// <param name="consensus">The port to agreement.</param>
-    /// <param name="store">The rows; the caller sets this keeper as their listener.</param>
-    /// <param name="time">The clock; its time stamps count, and its time of day only for shared rows.</param>
+    /// <summary>Creates the service, which does nothing before <see cref="Start"/>.</summary>
+    /// <param name="consensus">The node's consensus.</param>
+    /// <param name="store">The rows; the caller sets this service as their listener.</param>
+    /// <param name="time">The clock. Leases use its monotonic timestamps; only shared rows use the time of day.</param>
     /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
     public LeaseKeeper(IConsensus consensus, IStateMachine store, TimeProvider time, Action<StorageException>? fail = null)
     {
@@ -48,7 +52,7 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         _timer = time.CreateTimer(_ => OnTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>The term of leadership whose leases it knows and counts; 0 for none.</summary>
+    /// <summary>The Raft term whose leases it has loaded and tracks; 0 for none.</summary>
     internal long CountsIn
     {
         get
@@ -65,12 +69,12 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
 
     private TimeSpan Now => _time.GetElapsedTime(_origin);
 
-    /// <summary>Begins to count whenever this node leads.</summary>
+    /// <summary>Starts to track leases whenever this node leads.</summary>
     public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
 
     /// <summary>
-    /// Gives a lease a full term from this call on. That this node leads is proved by a round that begins after the call,
-    /// so no leader that came later can have counted from before it.
+    /// Gives a lease its full TTL from this call on. The leadership is confirmed by a round that starts after the call,
+    /// so no later leader can have started counting before it.
     /// </summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
@@ -84,13 +88,18 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
 
         lock (_gate)
         {
-            return Leads(tenure)
-                ? tenure.Book.KeepAlive(id, from) ? Show(tenure, id) : Missing(tenure, id)
-                : new LeaseAnswer.NotLeader();
+            if (!Leads(tenure))
+            {
+                return new LeaseAnswer.NotLeader();
+            }
+
+            return tenure.Book.KeepAlive(id, from) ? Show(tenure, id) : Missing(tenure, id);
         }
     }
 
-    /// <summary>Tells what is left of a lease, with the same read index as <see cref="KeepAliveAsync"/>.</summary>
+    /// <summary>
+    /// Returns a lease's remaining time, confirmed in the same way as by <see cref="KeepAliveAsync"/>.
+    /// </summary>
     public async ValueTask<LeaseAnswer> LookAsync(long id, CancellationToken cancellation)
     {
         if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
@@ -104,7 +113,9 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>Keeps a lease alive, as long as this node leads, until the result is disposed; it has a full term from then on.</summary>
+    /// <summary>
+    /// Keeps a lease alive, as long as this node leads, until the result is disposed. It has its full TTL from then on.
+    /// </summary>
     /// <returns>Null when this node does not lead, or the lease is gone or being ended.</returns>
     public async ValueTask<IDisposable?> HoldAsync(long id, CancellationToken cancellation)
     {
@@ -119,7 +130,7 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>Whether this node leads and knows the leases; waits until it does, if it has just begun to.</summary>
+    /// <summary>Whether this node leads and has loaded the leases. A new leader first waits until it has.</summary>
     public async ValueTask<bool> LeadsAsync(CancellationToken cancellation) =>
         await LoadedAsync(cancellation).ConfigureAwait(false) is not null;
 
@@ -152,7 +163,9 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    /// <remarks>Other rows came from a leader: this node does not lead, even if it has not noticed yet.</remarks>
+    /// <remarks>
+    /// The rows were replaced by a leader's snapshot, so this node does not lead, even if it has not noticed yet.
+    /// </remarks>
     public void Reset() => Take(null);
 
     /// <inheritdoc/>
@@ -175,7 +188,7 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
         finally
         {
-            // After a failure this ends the tenure's other loops, and the restart gives each lease a full term.
+            // After a failure this ends the tenure's other loops, and the restart gives each lease its full TTL.
             Take(null);
         }
     }
@@ -192,7 +205,7 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
         catch (OperationCanceledException) when (tenure.IsOver)
         {
-            // Whoever leads now gives each lease a full term.
+            // The next leader gives each lease its full TTL.
         }
     }
 
@@ -214,7 +227,10 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>Proves that this node leads, by a round that begins after this call, and waits for what it must know then.</summary>
+    /// <summary>
+    /// Confirms this node's leadership with a round that starts after this call, and waits until the read index is
+    /// applied.
+    /// </summary>
     private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
     {
         if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure)
@@ -255,7 +271,10 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>Whether the read index was this node's own: it may have asked a later leader, but nobody leads a term twice.</summary>
+    /// <summary>
+    /// Whether this node still leads in the tenure's term. The read index may have come from a later leader, but no
+    /// term is led twice.
+    /// </summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 
     private LeaseAnswer Show(Tenure tenure, long id) => tenure.Book.Look(id, Now) is { IsEnding: false } lease

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Leases;
 
-/// <summary>What became of somebody who gave up waiting for a lock.</summary>
+/// <summary>The outcome for a waiter that has stopped waiting for a lock.</summary>
 public abstract record LockExit
 {
     private LockExit()
@@ -13,40 +13,42 @@ public abstract record LockExit
     }
 
     /// <summary>It is out of the queue.</summary>
-    /// <param name="Revision">The revision at which that stands.</param>
+    /// <param name="Revision">The revision at which that is true.</param>
     public sealed record Left(long Revision) : LockExit;
 
-    /// <summary>It was served in the last moment, and holds the lock.</summary>
-    /// <param name="Holder">The holding.</param>
-    /// <param name="Fence">Its number.</param>
-    /// <param name="Revision">The revision at which that stands.</param>
+    /// <summary>It was granted the lock at the last moment, and holds it.</summary>
+    /// <param name="Holder">The grant.</param>
+    /// <param name="Fence">The grant's fencing token.</param>
+    /// <param name="Revision">The revision at which that is true.</param>
     public sealed record Holds(LockHolder Holder, long Fence, long Revision) : LockExit;
 
-    /// <summary>Nobody can say.</summary>
+    /// <summary>The outcome is unknown.</summary>
     public sealed record Unknown : LockExit;
 }
 
 /// <summary>
-/// Takes those out of a lock's queue who give up waiting. A lock's row has all who wait in it, so that taking out one after the other costs
-/// the square of their number: whoever gives up while others are being taken out goes with the next, all at once.
+/// Removes the waiters that stop waiting from a lock's queue. The lock's row lists all waiters, so removing them one by
+/// one costs the square of their number. Waiters that leave during a removal are therefore batched into the next one.
 /// </summary>
-/// <param name="consensus">The port to agreement.</param>
+/// <param name="consensus">Proposes the removals.</param>
 /// <param name="store">The rows.</param>
 public sealed class LockExits(IProposer consensus, IStateMachine store)
 {
-    /// <summary>So often a row may have changed under their eyes before they are taken out one by one.</summary>
+    /// <summary>
+    /// How often a batch is tried while the lock's row keeps changing, before its waiters are removed one by one.
+    /// </summary>
     private const int MostTries = 3;
 
-    /// <summary>So many are taken out one by one in an entry.</summary>
+    /// <summary>The maximum number of single removals in one entry.</summary>
     private const int MostOneByOne = 32;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
 
-    /// <summary>Takes somebody out; who holds the lock by now keeps it.</summary>
+    /// <summary>Removes a waiter. If it holds the lock by now, it keeps it.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="owner">Who gives up.</param>
-    /// <param name="cancellation">How long it may take.</param>
+    /// <param name="owner">The waiter.</param>
+    /// <param name="cancellation">Cancels the removal.</param>
     public async ValueTask<LockExit> LeaveAsync(string name, string owner, CancellationToken cancellation)
     {
         var leaver = new Leaver(owner, cancellation);
@@ -76,7 +78,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         {
             try
             {
-                // They came at about the same time, with the same deadline.
+                // They arrived at about the same time, with the same deadline.
                 await BackgroundTasks.RunJobAsync(
                     "lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation)).ConfigureAwait(false);
             }
@@ -87,7 +89,9 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         }
     }
 
-    /// <summary>Without this, all who give up later would wait for a job that has ended.</summary>
+    /// <summary>
+    /// Fails the pending leavers when the job has failed. Otherwise later leavers would wait for a job that has ended.
+    /// </summary>
     private void AnswerUnknown(string name)
     {
         lock (_gate)
@@ -141,8 +145,10 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         }
     }
 
-    /// <summary>Ends the leases of all who wait, if the lock's row is still the one that says so.</summary>
-    /// <returns>Whether that settled it.</returns>
+    /// <summary>
+    /// Ends the leases of all these waiters in one transaction, provided that the lock's row is unchanged.
+    /// </summary>
+    /// <returns>Whether the batch is finished; false when the row had changed.</returns>
     private async Task<bool> TryTogetherAsync(string name, Leaver[] leavers, CancellationToken cancellation)
     {
         var key = Encoding.UTF8.GetBytes(name);
@@ -158,7 +164,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         var end = new Operation.EndLeases([.. now.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)], Term: 0);
         if (await ProposeAsync(new Transaction([], [isSame], [end], []), cancellation).ConfigureAwait(false) is not { } done)
         {
-            return true; // They are told that nobody knows.
+            return true; // The caller reports their outcome as unknown.
         }
 
         if (!done.Succeeded)

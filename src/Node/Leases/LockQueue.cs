@@ -4,7 +4,7 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Leases;
 
-/// <summary>What became of somebody who waited for a lock.</summary>
+/// <summary>The outcome of waiting for a lock.</summary>
 public abstract record LockTurn
 {
     private LockTurn()
@@ -12,30 +12,36 @@ public abstract record LockTurn
     }
 
     /// <summary>It holds the lock now, and this node leads.</summary>
-    /// <param name="Fence">The number of the holding.</param>
-    /// <param name="Lease">Its lease, which has just been given a full term.</param>
-    /// <param name="Term">How long that is.</param>
+    /// <param name="Fence">The grant's fencing token.</param>
+    /// <param name="Lease">Its lease, which has just been given its full TTL.</param>
+    /// <param name="Term">The lease's TTL.</param>
     /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
-    /// <param name="Revision">The revision at which that stands.</param>
+    /// <param name="Revision">The revision at which that is true.</param>
     public sealed record Holds(long Fence, long Lease, TimeSpan Term, long Since, long Revision) : LockTurn;
 
-    /// <summary>Its place is gone: the lease was ended by somebody, or ran out under another leader.</summary>
+    /// <summary>
+    /// It has lost its position in the queue: the lease was revoked, or expired under another leader.
+    /// </summary>
     public sealed record Lost : LockTurn;
 
-    /// <summary>This node leads no more; the place is kept, and the next leader serves it.</summary>
+    /// <summary>This node no longer leads. The position in the queue is kept, and the next leader serves it.</summary>
     public sealed record NotLeader : LockTurn;
 }
 
 /// <summary>
-/// Waits for turns at locks, on the leader. The queues are rows, so that they outlive it; here is only who waits for which
-/// of them. Each waits for the lease of the one before it to end, so that a turn wakes one and not all.
+/// Lets requests wait for a lock, on the leader. The queues themselves are rows, so that they survive a change of
+/// leader. Each request waits for the lease of the waiter before it to end, so a release wakes one request and not all.
 /// </summary>
-/// <param name="leases">Who counts the leases, and keeps that of a waiter alive.</param>
+/// <param name="leases">Tracks the leases, and keeps a waiter's lease alive.</param>
 /// <param name="store">The rows.</param>
 public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
 {
-    /// <summary>Waits, with the place's lease kept alive, until the owner holds the lock or has no place in its queue.</summary>
-    /// <exception cref="OperationCanceledException">The call was cancelled first; the place is kept for a full term of its lease.</exception>
+    /// <summary>
+    /// Waits, and keeps the waiter's lease alive, until the owner holds the lock or is no longer in its queue.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">
+    /// The call was cancelled first. The position in the queue is kept for the lease's full TTL.
+    /// </exception>
     public async ValueTask<LockTurn> WaitAsync(string name, string owner, CancellationToken cancellation)
     {
         IDisposable? hold = null;
@@ -71,7 +77,10 @@ public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
         }
     }
 
-    /// <summary>A lock as this node has it, null when nobody holds it and it guards nothing; and the revision of that.</summary>
+    /// <summary>
+    /// Reads a lock's row on this node, and the revision of that read. The row is null when the lock is free and guards
+    /// nothing.
+    /// </summary>
     public (LockRow? Row, long Revision) Look(string name)
     {
         using var view = store.Read();
@@ -80,7 +89,7 @@ public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
         return (row is null ? null : LockRow.Read(row.Value.Span), revision);
     }
 
-    /// <summary>A turn is told only with a proof that it still is one.</summary>
+    /// <summary>Reports a grant only after a keep-alive has confirmed that it still holds.</summary>
     private async ValueTask<LockTurn> ConfirmAsync(LockRow row, LockHolder holder, long revision, CancellationToken cancellation) =>
         await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
         {

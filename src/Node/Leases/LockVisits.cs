@@ -4,16 +4,16 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.Node.Leases;
 
 /// <summary>
-/// The requests for locks that are open on this node, by lock and owner. When the last of an owner ends without a
-/// response, as it does when its connection breaks, the owner is gone. It finds its place if it asks again within a
-/// moment, but loses it as soon as its turn comes: nobody waits for somebody who has gone.
+/// Tracks the open lock requests on this node, by lock and owner. When an owner's last request ends without a response,
+/// as when its connection breaks, the owner counts as gone. It keeps its position in the queue if it retries within a
+/// short grace period, but loses it as soon as it would get the lock, so that no one waits for an absent owner.
 /// </summary>
-/// <param name="consensus">The port to agreement.</param>
+/// <param name="consensus">Proposes the end of abandoned leases.</param>
 /// <param name="queue">The queues.</param>
 /// <param name="time">The clock.</param>
 public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvider time)
 {
-    /// <summary>How long a place is kept for a request that is sent again.</summary>
+    /// <summary>How long a position in the queue is kept for a retry.</summary>
     internal static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
 
     /// <summary>About what a waiter adds to its lock's row, beside its name and guards.</summary>
@@ -25,10 +25,10 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     private readonly Dictionary<string, long> _queueBytes = new(StringComparer.Ordinal);
     private int _inGrace;
 
-    /// <summary>A request has come. Dispose the result when it ends.</summary>
+    /// <summary>Registers a request. Dispose the result when the request ends.</summary>
     /// <param name="name">The lock.</param>
-    /// <param name="owner">Who asks.</param>
-    /// <param name="guardBytes">The length of the guards that it asks for.</param>
+    /// <param name="owner">The requesting owner.</param>
+    /// <param name="guardBytes">The length of the requested guards.</param>
     public Visit Enter(string name, string owner, long guardBytes = 0)
     {
         lock (_gate)
@@ -46,8 +46,8 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     }
 
     /// <summary>
-    /// About how long a lock's row is once all its open requests wait. Every node rewrites that for each who comes or
-    /// goes. The row itself would tell too little of requests that come together.
+    /// The approximate length of a lock's row once all its open requests wait. Every node rewrites the row for each
+    /// waiter that comes or goes. The stored row would miss requests that arrive together.
     /// </summary>
     public long BytesOfQueue(string name)
     {
@@ -57,10 +57,12 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
     }
 
-    /// <summary>Whether an owner has gone, and still has its place.</summary>
+    /// <summary>Whether an owner is gone, and still has its position in the queue.</summary>
     public bool IsGone(string name, string owner) => FindGone(name, owner) is not null;
 
-    /// <summary>Removes the waiters who are next and have gone, so that a release grants them nothing.</summary>
+    /// <summary>
+    /// Removes the gone waiters at the head of the queue, so that a release does not grant them the lock.
+    /// </summary>
     public Task SkipGoneAsync(string name)
     {
         if (Volatile.Read(ref _inGrace) == 0 || queue.Look(name).Row is not { } row)
@@ -108,7 +110,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     {
         if (await WaitForTurnAsync(visitor).ConfigureAwait(false) is LockTurn.NotLeader)
         {
-            // The owner may have asked the next leader already.
+            // The owner may already have retried at the next leader.
             LeaveToLease(visitor);
             return;
         }
@@ -117,7 +119,9 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         Interlocked.Decrement(ref _inGrace);
     }
 
-    /// <summary>Ends the grace and removes nothing: the place ends with its lease.</summary>
+    /// <summary>
+    /// Ends the grace period without a removal. The position in the queue ends when its lease expires.
+    /// </summary>
     private void LeaveToLease(Visitor visitor)
     {
         lock (_gate)
@@ -128,7 +132,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         Interlocked.Decrement(ref _inGrace);
     }
 
-    /// <returns>Null when the grace is over first.</returns>
+    /// <returns>Null when the grace period ends first.</returns>
     private async Task<LockTurn?> WaitForTurnAsync(Visitor visitor)
     {
         using var grace = new CancellationTokenSource(Grace, time);
@@ -143,8 +147,8 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     }
 
     /// <summary>
-    /// Ends the leases of those who are still gone, and so their places. Nobody was told of a holding that began
-    /// meanwhile, so nobody relies on it. A lease that can't be ended here and now runs out.
+    /// Ends the leases of the owners that are still gone, which removes them from the queue. A grant made meanwhile was
+    /// never reported, so no client relies on it. A lease that can't be ended now expires later.
     /// </summary>
     private async Task RemoveAsync(List<Visitor> gone)
     {
@@ -206,7 +210,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
     }
 
-    /// <summary>One request.</summary>
+    /// <summary>One open request.</summary>
     public sealed class Visit : IDisposable
     {
         private readonly LockVisits _visits;
@@ -222,21 +226,21 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
 
         /// <summary>
-        /// Ends when the request may be proposed. Before that it could be told of a holding whose end is under way.
+        /// Completes when the request may be proposed. Before that, it could be given a grant whose end is in flight.
         /// </summary>
         public Task Admitted { get; }
 
-        /// <summary>The owner knows what it has: nothing is given up for it.</summary>
+        /// <summary>Records that the owner has its response, so nothing is cleaned up for it.</summary>
         public void Answered() => _isAnswered = true;
 
-        /// <summary>The client has left, and was never told that it holds the lock by this lease.</summary>
+        /// <summary>Records that the client has left without being told that it holds the lock by this lease.</summary>
         public void Abandoned(long lease) => _abandonedLease = lease;
 
         /// <inheritdoc/>
         public void Dispose() => _visits.Leave(_visitor, _isAnswered, _abandonedLease);
     }
 
-    /// <summary>An owner at a lock.</summary>
+    /// <summary>The state of one owner at one lock.</summary>
     internal sealed class Visitor(string name, string owner, long bytes)
     {
         public string Lock => name;
@@ -250,10 +254,10 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
 
         public bool IsAnswered { get; set; }
 
-        /// <summary>The lease of a place or holding that its client has left; 0 for none.</summary>
+        /// <summary>The lease of a queue position or grant that its client has abandoned; 0 for none.</summary>
         public long AbandonedLease { get; set; }
 
-        /// <summary>The proposal that ends that lease, while it is under way.</summary>
+        /// <summary>The proposal that ends that lease, while it is in flight.</summary>
         public Task? Removal { get; set; }
     }
 }

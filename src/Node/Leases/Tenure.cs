@@ -2,8 +2,11 @@ using System.Threading.Channels;
 
 namespace RaftCluster.Node.Leases;
 
-/// <summary>What a leader knows of the leases, for as long as it leads in one term. All but the tasks is guarded by the keeper's lock.</summary>
-#pragma warning disable CA1001 // What it holds has neither timer nor handle, and late comers may still look at it.
+/// <summary>
+/// A leader's lease state for one Raft term. Everything but the tasks is guarded by the lock of
+/// <see cref="LeaseKeeper"/>.
+/// </summary>
+#pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed class Tenure(long term)
 #pragma warning restore CA1001
 {
@@ -18,27 +21,27 @@ internal sealed class Tenure(long term)
 
     public LeaseBook Book { get; } = new();
 
-    /// <summary>The leases whose time is over, and whose rows wait for room on the disks.</summary>
+    /// <summary>The expired leases whose removal waits for disk space.</summary>
     public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
 
-    /// <summary>Has an item when the deadlines of shared rows are to be counted anew.</summary>
+    /// <summary>Has an item when the deadlines of shared rows must be recomputed.</summary>
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
 
     /// <summary>When the timer is set to go off; null when it is not set.</summary>
     public TimeSpan? Armed { get; set; }
 
-    /// <summary>Cancelled when the node leads no more, or in another term.</summary>
+    /// <summary>Cancelled when the node no longer leads in this term.</summary>
     public CancellationToken Over => _over.Token;
 
-    /// <summary>Whether it is over.</summary>
+    /// <summary>Whether the tenure has ended.</summary>
     public bool IsOver => _over.IsCancellationRequested;
 
-    /// <summary>Completes when all leases are known, or the tenure is over.</summary>
+    /// <summary>Completes when all leases are loaded, or the tenure has ended.</summary>
     public Task Loaded => _loaded.Task;
 
     /// <summary>
-    /// Takes over the leases of a view of the rows. What was granted since the tenure began is known already, and
-    /// what ended since then must not come back.
+    /// Loads the leases from a view of the rows. Leases granted since the tenure started are already known, and those
+    /// that ended since then must not come back.
     /// </summary>
     public void Load(IEnumerable<(long Id, long Created, TimeSpan Term)> leases, TimeSpan now)
     {
@@ -54,7 +57,7 @@ internal sealed class Tenure(long term)
         _loaded.TrySetResult();
     }
 
-    /// <summary>A lease is no more.</summary>
+    /// <summary>Removes a lease that has ended, and wakes its watchers.</summary>
     public void Ended(long id, long created)
     {
         _endedEarly?.Add((id, created));
@@ -91,13 +94,13 @@ internal sealed class Tenure(long term)
     }
 
     /// <summary>Waits until some lease may be due.</summary>
-    /// <exception cref="OperationCanceledException">The tenure is over.</exception>
+    /// <exception cref="OperationCanceledException">The tenure has ended.</exception>
     public Task WaitForDueAsync() => _due.WaitAsync(Over);
 
-    /// <summary>The node leads no more, or in another term: everybody who waits goes and asks again.</summary>
+    /// <summary>Ends the tenure, and wakes all waiters so that they check again.</summary>
     public void End()
     {
-        // Who is woken by it must not run here, under the keeper's lock.
+        // Cancel asynchronously, because the continuations must not run under the service's lock.
         _ = _over.CancelAsync();
         _loaded.TrySetResult();
         foreach (var watched in _watched.Values)

@@ -6,13 +6,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>What a command entry holds, for people and for programs.</summary>
+/// <summary>Formats a command entry for a log dump, as text or as JSON.</summary>
 internal static class EntryText
 {
     private const int MostShown = 3;
 
-    /// <summary>In a few words.</summary>
-    /// <exception cref="InvariantException">It is no entry.</exception>
+    /// <summary>Describes an entry in a few words.</summary>
+    /// <exception cref="InvariantException">The entry is malformed.</exception>
     public static string Of(ReadOnlySpan<byte> entry)
     {
         var text = new StringBuilder();
@@ -32,8 +32,8 @@ internal static class EntryText
             : text.Append(CultureInfo.InvariantCulture, $"; and {count - MostShown} more").ToString();
     }
 
-    /// <summary>All of it but the values, into an object that was begun.</summary>
-    /// <exception cref="InvariantException">It is no entry; nothing was written.</exception>
+    /// <summary>Writes everything but the row values into an open JSON object.</summary>
+    /// <exception cref="InvariantException">The entry is malformed; nothing was written.</exception>
     public static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> entry)
     {
         var check = EntryCodec.ReadTransactions(entry);

@@ -6,7 +6,10 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>For programs: one object a line. Values are left out; the payload's hash (XXH3, 128 bits) tells two entries apart.</summary>
+/// <summary>
+/// Prints a log as JSON, one object for each line. Values are left out; the payload's hash (XXH3, 128 bits)
+/// distinguishes entries.
+/// </summary>
 internal sealed class JsonDump : IDump, IDisposable
 {
     private readonly Stream _output;

@@ -2,7 +2,7 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>What kinds of entries are called.</summary>
+/// <summary>The display names of the kinds of log entries.</summary>
 internal static class Kinds
 {
     public static string Name(LogEntryKind kind) => kind switch

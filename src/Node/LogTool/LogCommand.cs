@@ -8,14 +8,14 @@ internal static class LogCommand
 {
     private const int BufferBytes = 1 << 16;
 
-    /// <summary>How many records are shown before it is looked whether anybody still reads them.</summary>
+    /// <summary>The number of records between checks whether the output has been closed.</summary>
     private const int BetweenLooks = 256;
 
-    /// <summary>Runs it.</summary>
-    /// <param name="words">The words after <c>log</c>.</param>
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>log</c>.</param>
     /// <param name="output">Standard output.</param>
     /// <param name="error">Standard error.</param>
-    /// <param name="isClosed">Whether nobody reads the output any more.</param>
+    /// <param name="isClosed">Returns whether the reader of the output has closed it.</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static int Run(ReadOnlySpan<string> words, Stream output, TextWriter error, Func<bool> isClosed)
     {

@@ -12,7 +12,7 @@ internal sealed record LogLocation(string Folder, string? User)
 {
     /// <summary>Finds the log of a node's data folder, or of the log folder in it.</summary>
     /// <param name="path">The folder.</param>
-    /// <param name="fault">Why there is none.</param>
+    /// <param name="fault">Why no log was found.</param>
     public static LogLocation? Find(string path, out string? fault)
     {
         fault = null;
@@ -48,7 +48,9 @@ internal sealed record LogLocation(string Folder, string? User)
         return null;
     }
 
-    /// <summary>Everything in it. Damage in a log that is being written counts only when it is still there at a second look.</summary>
+    /// <summary>
+    /// Reads all findings of the log. If a node is writing the log, damage counts only if a second read finds it too.
+    /// </summary>
     /// <exception cref="IOException">A file can't be read.</exception>
     public IEnumerable<LogFinding> Read()
     {

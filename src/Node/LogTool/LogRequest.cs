@@ -12,10 +12,10 @@ internal enum LogVerb
     Verify,
 }
 
-/// <summary>What somebody asked of <c>raftcluster-node log</c>.</summary>
+/// <summary>The parsed arguments of <c>raftcluster-node log</c>.</summary>
 /// <param name="Verb">What is to be done.</param>
 /// <param name="Folder">A node's data folder, or the log's folder in it.</param>
-/// <param name="Json">JSON, one object a line, for programs.</param>
+/// <param name="Json">Whether to print JSON, one object for each line.</param>
 /// <param name="From">The first index that is shown.</param>
 /// <param name="To">The last index that is shown.</param>
 internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long From, long To)
@@ -35,12 +35,12 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
         and no damage.
         """;
 
-    /// <summary>Whether only some of the entries are wanted.</summary>
+    /// <summary>Whether only a range of entries was requested.</summary>
     public bool IsPartial => From > 1 || To < long.MaxValue;
 
-    /// <summary>Reads the words after <c>log</c>.</summary>
-    /// <param name="words">The words.</param>
-    /// <param name="fault">What is wrong with them; null when help was asked for.</param>
+    /// <summary>Parses the arguments after <c>log</c>.</summary>
+    /// <param name="words">The arguments.</param>
+    /// <param name="fault">The usage error; null if there is none, or help was requested.</param>
     /// <returns>Null when there is nothing to do.</returns>
     public static LogRequest? Read(ReadOnlySpan<string> words, out string? fault)
     {
@@ -83,8 +83,19 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
             }
         }
 
-        fault = verb is null ? "log needs dump or verify" : folder is null ? $"log {Word(verb.Value)} needs a folder" : null;
-        return fault is null ? new LogRequest(verb!.Value, folder!, json, from, to) : null;
+        if (verb is null)
+        {
+            fault = "log needs dump or verify";
+            return null;
+        }
+
+        if (folder is null)
+        {
+            fault = $"log {Word(verb.Value)} needs a folder";
+            return null;
+        }
+
+        return new LogRequest(verb.Value, folder, json, from, to);
     }
 
     private static string Word(LogVerb verb) => verb == LogVerb.Dump ? "dump" : "verify";

@@ -2,7 +2,7 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>Entries that a record took the place of.</summary>
+/// <summary>The entries that a record replaced.</summary>
 /// <param name="First">The first index.</param>
 /// <param name="Last">The last index.</param>
 /// <param name="FirstTerm">The term that the entry at <paramref name="First"/> had.</param>
@@ -12,22 +12,22 @@ internal readonly record struct Replaced(long First, long Last, long FirstTerm, 
     public long Count => Last - First + 1;
 }
 
-/// <summary>A finding, seen with what stands before it.</summary>
+/// <summary>A finding, with the context that the earlier records give it.</summary>
 /// <param name="Finding">What was found.</param>
 /// <param name="Index">A record's index, or the first one that damage makes doubtful; null for what concerns no entry.</param>
-/// <param name="Replaces">What the record took the place of.</param>
+/// <param name="Replaces">The entries that the record replaced.</param>
 internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replaces = null);
 
 /// <summary>
-/// Follows a log's records in the order of writing and holds them to the rules of docs/internals/formats/log.md, as a node does at
-/// its start; but after damage it goes on where it can.
+/// Checks a log's records, in the order of writing, against the rules of docs/internals/formats/log.md. A node does the
+/// same at startup, but this class continues after damage where it can.
 /// </summary>
 internal sealed class LogWalk
 {
     private TermIndex? _terms;
     private bool _isInterrupted;
 
-    /// <summary>The first index that was ever in it; 0 when it is empty.</summary>
+    /// <summary>The lowest index seen; 0 if the log is empty.</summary>
     public long FirstIndex { get; private set; }
 
     /// <summary>The last index; 0 when it is empty.</summary>

@@ -3,10 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>Finds entries that are as they were written, but were written wrong.</summary>
+/// <summary>Detects entries that are intact on disk, but can't be decoded.</summary>
 internal static class Malformed
 {
-    /// <summary>What is wrong with an entry that no node can apply; null when nothing is.</summary>
+    /// <summary>Returns why no node could apply an entry; null if it is valid.</summary>
     public static string? What(LogEntry entry)
     {
         if (entry.Kind != LogEntryKind.Command || entry.Payload.IsEmpty)

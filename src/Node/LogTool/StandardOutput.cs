@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>Standard output, as a reader that may go away: writing to it then fails in silence.</summary>
+/// <summary>Detects that the reader of standard output has closed it. Writes do not report that.</summary>
 internal static partial class StandardOutput
 {
     private const int Descriptor = 1;

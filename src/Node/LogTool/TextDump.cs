@@ -2,7 +2,7 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>For people.</summary>
+/// <summary>Prints a log as a table for people.</summary>
 internal sealed class TextDump(TextWriter writer) : IDump
 {
     private string? _file;

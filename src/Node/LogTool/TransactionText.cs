@@ -6,12 +6,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>What a transaction of several operations does, for people and for programs.</summary>
+/// <summary>Formats a transaction of several operations for a log dump, as text or as JSON.</summary>
 internal static class TransactionText
 {
     private const int MostShown = 3;
 
-    /// <summary>In a few words.</summary>
+    /// <summary>Describes a transaction in a few words.</summary>
     public static void Append(StringBuilder text, Transaction transaction)
     {
         if (!transaction.If.IsEmpty)
@@ -29,7 +29,7 @@ internal static class TransactionText
         }
     }
 
-    /// <summary>All of it but the values, into an object that was begun.</summary>
+    /// <summary>Writes everything but the row values into an open JSON object.</summary>
     public static void Write(Utf8JsonWriter json, Transaction transaction)
     {
         json.WriteString("op", "transaction");

@@ -5,7 +5,10 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.LogTool;
 
-/// <summary>Everything there is to say of a log: totals, and what is damaged.</summary>
+/// <summary>
+/// The result of <c>raftcluster-node log verify</c>: the totals of a log, and all damage found in it and in its vote
+/// file.
+/// </summary>
 internal sealed class Verification
 {
     private readonly List<LogStep> _damage = [];
@@ -21,18 +24,18 @@ internal sealed class Verification
     /// <summary>Whether nothing is damaged.</summary>
     public bool IsSound => _damage.Count == 0;
 
-    /// <summary>The last index that it holds, and the term of that entry.</summary>
+    /// <summary>The index and term of the log's last entry.</summary>
     public (long Index, long Term) Last => (_walk.LastIndex, _walk.LastTerm);
 
-    /// <summary>The term in the vote file; null when it can't be told.</summary>
+    /// <summary>The term in the vote file; null if the file is missing or unreadable.</summary>
     public long? VoteTerm => _voteTerm;
 
-    /// <summary>What is damaged first, and where; null when nothing is.</summary>
+    /// <summary>A description of the first damage and its location; null if there is none.</summary>
     public string? FirstDamage => _damage.Count == 0
         ? null
         : $"{_damage[0].Finding.File} at offset {_damage[0].Finding.Offset}: {((LogFinding.Damaged)_damage[0].Finding).What}";
 
-    /// <summary>Reads all of a log.</summary>
+    /// <summary>Reads and checks a whole log.</summary>
     /// <exception cref="IOException">A file can't be read.</exception>
     public static Verification Of(LogLocation place)
     {
@@ -47,7 +50,7 @@ internal sealed class Verification
         return verification;
     }
 
-    /// <summary>For people.</summary>
+    /// <summary>Prints the result for people.</summary>
     public void Write(TextWriter writer)
     {
         writer.WriteLine($"log       {_folder}");
@@ -80,7 +83,7 @@ internal sealed class Verification
         writer.WriteLine(IsSound ? "sound" : $"damaged in {_damage.Count} {(_damage.Count == 1 ? "place" : "places")}");
     }
 
-    /// <summary>For programs: one object on one line.</summary>
+    /// <summary>Prints the result as one JSON object on one line.</summary>
     public void WriteJson(Stream output)
     {
         using (var json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))

@@ -8,10 +8,13 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Logging;
 
-/// <summary>One JSON object a line, for machines: the message, and what it was made of under its own names; of which trace it is, when it belongs to a request.</summary>
+/// <summary>
+/// Formats each log message as one line of JSON, with the text, its named arguments, and the trace id if it belongs to
+/// a request.
+/// </summary>
 internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(FormatterName)
 {
-    /// <summary>The name it is chosen by.</summary>
+    /// <summary>The name under which the formatter is selected.</summary>
     public const string FormatterName = "json-line";
 
     /// <inheritdoc/>

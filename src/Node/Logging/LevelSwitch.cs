@@ -3,10 +3,10 @@ using System.Runtime.InteropServices;
 namespace RaftCluster.Node.Logging;
 
 /// <summary>
-/// From which level on is logged. SIGUSR1 has a running node log everything from debug on, and the same signal again what it did before:
-/// a fault that is there now is gone after a restart.
+/// Holds the minimum log level. SIGUSR1 switches a running node to debug, and the next one switches it back. That
+/// avoids a restart, after which the problem may be gone.
 /// </summary>
-/// <param name="stated">The level that the options state.</param>
+/// <param name="stated">The level from the options.</param>
 internal sealed partial class LevelSwitch(LogLevel stated) : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
 {
     /// <summary>SIGUSR1, by its number on Linux.</summary>
@@ -22,7 +22,7 @@ internal sealed partial class LevelSwitch(LogLevel stated) : Microsoft.Extension
         {
             var level = Level;
             var filter = new LoggerFilterOptions { MinLevel = level };
-            // What the server says of each request and connection is of use only to who asks for it.
+            // Kestrel's messages about each request and connection are logged only at debug level.
             filter.Rules.Add(new LoggerFilterRule(
                 providerName: null, "Microsoft", logLevel: null, (_, _, at) => at >= LogLevel.Warning || level <= LogLevel.Debug));
             return filter;
@@ -31,9 +31,9 @@ internal sealed partial class LevelSwitch(LogLevel stated) : Microsoft.Extension
 
     private LogLevel Level => _isDetailed ? LogLevel.Debug : stated;
 
-    /// <summary>Listens to the signal.</summary>
-    /// <param name="log">Told what is logged from then on.</param>
-    /// <returns>Ends it; null where there is no such signal.</returns>
+    /// <summary>Registers the signal handler.</summary>
+    /// <param name="log">Gets a message at each switch.</param>
+    /// <returns>The registration; null if the system has no such signal.</returns>
     public IDisposable? Listen(ILogger log) => !OperatingSystem.IsLinux() ? null : PosixSignalRegistration.Create(Signal, context =>
     {
         context.Cancel = true; // It would end the process.

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Logging;
 
-/// <summary>How a level of severity is written.</summary>
+/// <summary>The names of the log levels in the output.</summary>
 internal static class LevelText
 {
     public static string Of(LogLevel level) => level switch

@@ -7,10 +7,13 @@ using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Logging;
 
-/// <summary>One line a message, for people: time, level, who says it, what, and why; of which trace it is, when it belongs to a request.</summary>
+/// <summary>
+/// Formats each log message as one line of text: time, level, category, message, exception, and the trace id if it
+/// belongs to a request.
+/// </summary>
 internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(FormatterName)
 {
-    /// <summary>The name it is chosen by.</summary>
+    /// <summary>The name under which the formatter is selected.</summary>
     public const string FormatterName = "line";
 
     /// <inheritdoc/>
@@ -18,7 +21,7 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
         textWriter.Write(Format(
             time, logEntry.LogLevel, logEntry.Category, logEntry.Formatter(logEntry.State, logEntry.Exception), logEntry.Exception));
 
-    /// <summary>A whole line, its end with it.</summary>
+    /// <summary>Formats a line, including its newline.</summary>
     public static string Format(TimeProvider time, LogLevel level, string category, string message, Exception? exception)
     {
         var text = new StringBuilder();

@@ -5,14 +5,19 @@ using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Logging;
 
-/// <summary>The node's log: lines on standard error, so that standard output stays for what is asked for.</summary>
+/// <summary>
+/// Sets up the node's log. It goes to standard error, so that standard output stays free for the output of commands.
+/// </summary>
 internal static class NodeLogging
 {
-    /// <summary>Makes the factory of all loggers. It is put together here, since a container for it takes a tenth of a node's start.</summary>
+    /// <summary>
+    /// Creates the logger factory by hand, because a dependency injection container would take a tenth of the node's
+    /// startup time.
+    /// </summary>
     /// <param name="options">The node's options.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="levels">From which level on is logged.</param>
-    /// <param name="beside">Gets the same messages; null for nobody.</param>
+    /// <param name="levels">The minimum log level.</param>
+    /// <param name="beside">An additional provider for the same messages; null for none.</param>
     public static ILoggerFactory Create(NodeOptions options, TimeProvider time, LevelSwitch levels, ILoggerProvider? beside = null)
     {
         ConsoleFormatter formatter = options.LogFormat == LogFormat.Json ? new JsonLineFormatter(time) : new LineFormatter(time);
@@ -25,7 +30,8 @@ internal static class NodeLogging
             [formatter]);
         FailStop.WriteOutFirst(console);
         var factory = new LoggerFactory(beside is null ? [] : [beside], levels);
-        // Let go of with the factory, which writes out the last lines; the other one is its owner's.
+        // A provider that is added this way is disposed with the factory, which flushes the last lines. The additional
+        // one belongs to the caller.
         factory.AddProvider(console);
         return factory;
     }

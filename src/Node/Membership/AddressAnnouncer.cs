@@ -5,8 +5,9 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Membership;
 
 /// <summary>
-/// A node that was started at other addresses than the members know says so, until they do. It asks the others' APIs, for
-/// whoever leads can't reach it; and its own, for it may lead.
+/// Reports a node's new addresses to the cluster, if they differ from those in the membership, and retries until they
+/// are accepted. It calls the other members' APIs, because the leader can't reach this node, and its own, because this
+/// node may be the leader.
 /// </summary>
 internal sealed partial class AddressAnnouncer : IAsyncDisposable
 {
@@ -20,7 +21,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         _running = BackgroundTasks.RunAsync(
             "address announcement", OnFailure.Restart, _ => RunAsync(options, consensus, time, log), _stopping.Token);
 
-    /// <summary>Begins, when there is something to say.</summary>
+    /// <summary>Starts the announcement, which ends at once if the addresses are unchanged.</summary>
     public static AddressAnnouncer Start(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
         new(options, consensus, time, log);
 
@@ -63,7 +64,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The node stops; the next start says it again.
+            // The node is stopping. The next start announces the addresses again.
         }
     }
 

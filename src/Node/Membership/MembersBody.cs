@@ -5,7 +5,7 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Membership;
 
-/// <summary>The members as <c>/v1/members</c> shows them.</summary>
+/// <summary>The JSON body of <c>/v1/members</c>.</summary>
 [Described(Name = "Members")]
 internal sealed record MembersBody(
     [Described("The cluster's name.")] string Cluster,
@@ -21,11 +21,11 @@ internal sealed record MembersBody(
     string? HistoryId = null,
     [Described("After a removal without a hand-over: which writes may be lost.")] string? Warning = null)
 {
-    /// <summary>The configuration it shows.</summary>
-    /// <exception cref="InvalidDataException">It shows none.</exception>
+    /// <summary>Converts it to a configuration.</summary>
+    /// <exception cref="InvalidDataException">A member is invalid.</exception>
     public ConfigurationAt ToConfiguration()
     {
-        // An older node names no history: its cluster has no origin.
+        // An older node sends no history id, so its cluster has no origin.
         var origin = (Parse(HistoryId) ^ Id) ?? 0;
         var members = Members.Select(member => member.ToMember());
         return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Origin = origin });
@@ -38,7 +38,7 @@ internal sealed record MembersBody(
         ulong.TryParse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
 }
 
-/// <summary>A member as <c>/v1/members</c> shows it.</summary>
+/// <summary>One member in the body of <c>/v1/members</c>.</summary>
 [Described(Name = "ListedMember")]
 internal sealed record MemberBody(
     string Id,
@@ -53,7 +53,7 @@ internal sealed record MemberBody(
     [Described("Its zone, for placed tables; absent until one is made or an operator states it.")] string? Zone = null,
     [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null)
 {
-    /// <summary>As the node that leads sees it.</summary>
+    /// <summary>Describes a member as the leader sees it.</summary>
     public static MemberBody Of(MemberStatus status, long lastIndex) => new(
         status.Member.Id,
         MemberWords.Of(status.Configured.Role),
@@ -64,8 +64,8 @@ internal sealed record MemberBody(
         status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
         (long?)status.LastContact?.TotalMilliseconds);
 
-    /// <summary>The member it shows.</summary>
-    /// <exception cref="InvalidDataException">It shows none.</exception>
+    /// <summary>Converts it to a member.</summary>
+    /// <exception cref="InvalidDataException">A field is invalid.</exception>
     public ConfiguredMember ToMember() =>
         NodeName.IsValid(Id) && Addresses.ReadUrl(Url, out var url) is null && Addresses.ReadPeer(Peer, out var peer) is null
             && MemberWords.Role(Role) is { } role && MemberWords.Promotion(Promote) is { } promotion
@@ -73,7 +73,7 @@ internal sealed record MemberBody(
             : throw new InvalidDataException($"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is no member");
 }
 
-/// <summary>How the contract writes what a member is.</summary>
+/// <summary>The names of roles and promotion modes in the HTTP API.</summary>
 internal static class MemberWords
 {
     public static string Of(MemberRole role) => role == MemberRole.Voter ? "voter" : "learner";
@@ -103,10 +103,10 @@ internal static class MemberWords
     };
 }
 
-/// <summary>What a node says of itself to join, or when its addresses changed.</summary>
+/// <summary>The body of a node's request to join, or to change its addresses.</summary>
 internal sealed record JoinBody(string? Id, string Url, string Peer, string? Promote);
 
-/// <summary>The part of a problem that a node which asks looks at.</summary>
+/// <summary>The fields of an error response that a calling node reads.</summary>
 internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable);
 
 [JsonSourceGenerationOptions(

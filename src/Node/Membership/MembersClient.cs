@@ -9,27 +9,30 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Membership;
 
-/// <summary>What another node said to a wish of this one.</summary>
+/// <summary>Another node's response to a membership request.</summary>
 internal abstract record MembersReply
 {
     private MembersReply()
     {
     }
 
-    /// <summary>It is done: these are the members.</summary>
+    /// <summary>The request succeeded, and these are the members.</summary>
     public sealed record Done(MembersBody Members) : MembersReply;
 
-    /// <summary>Not now: it is worth another try.</summary>
+    /// <summary>The request failed for now, and may be retried.</summary>
     public sealed record NotNow(string Why) : MembersReply;
 
-    /// <summary>No.</summary>
-    /// <param name="Why">Why not.</param>
-    /// <param name="ByNode">Whether a node says so, and not something between.</param>
+    /// <summary>The request was rejected.</summary>
+    /// <param name="Why">The reason.</param>
+    /// <param name="ByNode">Whether a node rejected it, rather than an intermediary such as a proxy.</param>
     public sealed record Refused(string Why, bool ByNode = false) : MembersReply;
 }
 
-/// <summary>Asks other nodes' HTTP API to change the membership for this node.</summary>
-/// <param name="security">By what nodes know each other.</param>
+/// <summary>
+/// A client for <c>/v1/members</c> on other nodes, with which this node joins, lists the members and changes its
+/// addresses.
+/// </summary>
+/// <param name="security">The certificates and tokens with which nodes authenticate each other.</param>
 /// <param name="known">The members that this node knows; none before it has joined.</param>
 internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Member>> known) : IDisposable
 {
@@ -46,7 +49,9 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         known))
     { Timeout = _timeLimit };
 
-    /// <summary>Asks to become a member. Asking again when it is one already is answered like the first time.</summary>
+    /// <summary>
+    /// Requests to become a member. It is idempotent: a node that is a member already gets the same response.
+    /// </summary>
     public Task<MembersReply> JoinAsync(Uri at, NodeOptions options, CancellationToken token) => SendAsync(
         HttpMethod.Post,
         at,
@@ -54,14 +59,14 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         new JoinBody(options.Node, Addresses.Show(options.Http), options.Peer.ToString(), MemberWords.Of(options.Promote)),
         token);
 
-    /// <summary>Asks who the members are.</summary>
+    /// <summary>Lists the members.</summary>
     /// <param name="at">The node's API.</param>
-    /// <param name="token">Gives up.</param>
+    /// <param name="token">Cancels the request.</param>
     /// <param name="wait">How long it may wait for a leader.</param>
     public Task<MembersReply> ListAsync(Uri at, CancellationToken token, string wait = "2s") =>
         SendAsync(HttpMethod.Get, at, $"/v1/members?wait={wait}", body: null, token);
 
-    /// <summary>Says that this node's addresses are others than the members think.</summary>
+    /// <summary>Changes this node's addresses in the membership.</summary>
     public Task<MembersReply> MoveAsync(Uri at, NodeOptions options, CancellationToken token) => SendAsync(
         HttpMethod.Patch,
         at,
@@ -121,12 +126,12 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         }
         catch (JsonException)
         {
-            // Something between the two wrote it: the status alone speaks.
+            // The body came from an intermediary, so only the status counts.
         }
 
         var why = $"{Addresses.Show(at)} says {(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
 
-        // An unknown outcome is asked for again too: being a member twice is being one.
+        // An unknown outcome is retried too, because joining is idempotent.
         return (int)status >= 500 || problem is { Retryable: true } ? new MembersReply.NotNow(why)
             : new MembersReply.Refused(why, ByNode: problem?.Code is not null);
     }

@@ -3,7 +3,7 @@ using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>The connections at both ports, how many files may be open, and the use of the budgets.</summary>
+/// <summary>Collects the metrics of both ports' connections, the limit on open files, and the budgets.</summary>
 internal sealed class ConnectionsCollector(NodeConnections connections) : ICollector
 {
     /// <inheritdoc/>

@@ -6,7 +6,7 @@ using RaftCluster.Node.Consistency;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Who leads, how far each is, and what agreement counted.</summary>
+/// <summary>Collects the metrics of consensus: leadership, log positions, the members' lag, and counters.</summary>
 internal sealed class ConsensusCollector(NodeOptions options, History history, IClusterStatus consensus, ConsensusMeasures measures) : ICollector
 {
     private static readonly string[] _ends =

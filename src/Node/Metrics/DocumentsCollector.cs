@@ -2,7 +2,7 @@ using RaftCluster.Node.Documents;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>The editors of documents, and what their rooms count.</summary>
+/// <summary>Collects the metrics of open documents: editors, folds and invalid updates.</summary>
 internal sealed class DocumentsCollector(Rooms rooms) : ICollector
 {
     /// <inheritdoc/>

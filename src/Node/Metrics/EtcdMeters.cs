@@ -3,19 +3,22 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Counts calls of etcd's clients by method and status, and measures them. Each method has its place in an array.</summary>
+/// <summary>
+/// Counts and times the calls of etcd's clients, by method and status. The meters are in an array, indexed by the
+/// method's number.
+/// </summary>
 internal sealed class EtcdMeters(Sheet sheet) : ICollector
 {
     private readonly Meter?[] _meters = new Meter?[EtcdCallSeries.Methods];
     private int _watches;
 
-    /// <summary>Measures the same under etcd's names; null when nobody asks for those.</summary>
+    /// <summary>Records the same measurements under etcd's metric names; null without <c>--etcd-metrics</c>.</summary>
     public EtcdSeriesMeters? Also { get; set; }
 
     /// <summary>How many watches there are.</summary>
     public int Watches => Volatile.Read(ref _watches);
 
-    /// <summary>A call is being answered.</summary>
+    /// <summary>Records that a stream has opened.</summary>
     public void Begin(RpcMethod method)
     {
         if (method.IsStream)
@@ -25,7 +28,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         }
     }
 
-    /// <summary>It is so no more.</summary>
+    /// <summary>Records that a stream has closed.</summary>
     public void Leave(RpcMethod method)
     {
         if (method.IsStream)
@@ -34,7 +37,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         }
     }
 
-    /// <summary>A call was answered, or its client left.</summary>
+    /// <summary>Records a call that has completed, or whose client has left.</summary>
     public void End(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent)
     {
         var meter = MeterOf(method);
@@ -43,7 +46,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
         Also?.End(method, code, took);
     }
 
-    /// <summary>There are more watches, or fewer.</summary>
+    /// <summary>Changes the number of watches. The count may be negative.</summary>
     public void AddWatches(int count) => Interlocked.Add(ref _watches, count);
 
     /// <inheritdoc/>
@@ -78,7 +81,7 @@ internal sealed class EtcdMeters(Sheet sheet) : ICollector
 
         public string Method => method.Name;
 
-        /// <summary>Null for what has no end of its own.</summary>
+        /// <summary>The latency histogram; null for streams.</summary>
         public IHistogram? Duration { get; } =
             method.IsStream ? null : sheet.Histogram(EtcdCallSeries.Duration, method.Name);
 

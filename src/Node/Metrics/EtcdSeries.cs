@@ -8,7 +8,7 @@ internal static class EtcdSeries
     private static readonly List<SeriesDefinition> _all = [];
     private static readonly string[] _call = ["grpc_type", "grpc_service", "grpc_method"];
 
-    // etcd's own bounds, so that its alerts find the same quantiles.
+    // etcd's own bucket bounds, so that its alerts compute the same quantiles.
     private static readonly double[] _disk = Prometheus.Histogram.ExponentialBuckets(0.001, 2, 14);
     private static readonly double[] _trips = Prometheus.Histogram.ExponentialBuckets(0.0001, 2, 16);
     private static readonly double[] _calls = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];

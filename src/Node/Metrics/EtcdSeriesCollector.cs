@@ -8,7 +8,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Those of the <see cref="EtcdSeries"/> that are read when somebody asks.</summary>
+/// <summary>Collects those of the <see cref="EtcdSeries"/> that are read at each scrape.</summary>
 internal sealed class EtcdSeriesCollector(
     NodeOptions options, IClusterStatus consensus, IStateMachine store, NodeSpace? space, NodeMetrics metrics,
     EtcdMeters meters, TimeProvider time)
@@ -16,7 +16,7 @@ internal sealed class EtcdSeriesCollector(
 {
     private long _askedAt = time.GetTimestamp();
 
-    /// <summary>A member's id, as etcd's labels have it.</summary>
+    /// <summary>Formats a member's id as etcd's labels have it.</summary>
     public required Func<string, string> IdOf { get; init; }
 
     /// <inheritdoc/>
@@ -66,6 +66,7 @@ internal sealed class EtcdSeriesCollector(
         foreach (var other in status.Members.Where(member => member.Member.Id != options.Node))
         {
             var failures = sheet.Counter(EtcdSeries.PeerFailures, IdOf(other.Member.Id));
+            // Count one failure for each heartbeat interval of silence since the last scrape.
             if (status.Role == Role.Leader && (other.LastContact ?? since) is var silence
                 && silence > options.ElectionTimeout)
             {

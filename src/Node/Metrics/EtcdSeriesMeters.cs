@@ -4,8 +4,10 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Those of the <see cref="EtcdSeries"/> that are measured as things happen.</summary>
-/// <param name="sheet">Has these series.</param>
+/// <summary>
+/// Records those of the <see cref="EtcdSeries"/> that are measured when an event happens, rather than at a scrape.
+/// </summary>
+/// <param name="sheet">The writer for these series.</param>
 /// <param name="idOf">The label of a member.</param>
 internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf) : IConsensusObserver
 {
@@ -19,17 +21,17 @@ internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf) :
     /// <summary>An entry was applied.</summary>
     public void Applied(TimeSpan took) => _commits.Observe(took.TotalSeconds);
 
-    /// <summary>A member answered a heartbeat.</summary>
+    /// <summary>A member responded to a heartbeat.</summary>
     public void Answered(string member, TimeSpan took) =>
         sheet.Histogram(EtcdSeries.RoundTrips, idOf(member)).Observe(took.TotalSeconds);
 
     /// <summary>A stream began.</summary>
     public void Begin(RpcMethod method) => MeterOf(method).Started.Inc();
 
-    /// <summary>A call ended. One with a single answer counts as begun now, too.</summary>
+    /// <summary>Records the end of a call. A unary call is counted as started now, too.</summary>
     public void End(RpcMethod method, StatusCode code, TimeSpan took)
     {
-        // Number 0 stands for all methods that there are not.
+        // Number 0 is the placeholder for unknown methods.
         if (method.Number == 0)
         {
             return;

@@ -4,7 +4,7 @@ using Prometheus;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Counts requests by route, method and status, and measures them.</summary>
+/// <summary>Counts and times HTTP requests, by route, method and status.</summary>
 internal sealed class HttpMeters(Sheet sheet) : ICollector
 {
     private const int LeastStatus = 100;
@@ -13,10 +13,10 @@ internal sealed class HttpMeters(Sheet sheet) : ICollector
     private static readonly Exemplar.LabelKey _traceId = Exemplar.Key("trace_id");
     private int _inFlight;
 
-    /// <summary>A request has come.</summary>
+    /// <summary>Records that a request has arrived.</summary>
     public void Begin() => Interlocked.Increment(ref _inFlight);
 
-    /// <summary>A request was answered, or its client left.</summary>
+    /// <summary>Records that a request has completed, or that its client has left.</summary>
     public void End() => Interlocked.Decrement(ref _inFlight);
 
     /// <inheritdoc/>
@@ -26,7 +26,7 @@ internal sealed class HttpMeters(Sheet sheet) : ICollector
         return default;
     }
 
-    /// <summary>Measures a request, with the trace that it belongs to if it names one.</summary>
+    /// <summary>Records a request's duration, with its trace id as an exemplar if it has one.</summary>
     public static void Observe(IHistogram? duration, TimeSpan took, string? traceParent)
     {
         if (traceParent is not null && ActivityContext.TryParse(traceParent, null, out var trace))
@@ -39,7 +39,7 @@ internal sealed class HttpMeters(Sheet sheet) : ICollector
         }
     }
 
-    /// <summary>Makes the meter of a route and method, for its caller to keep.</summary>
+    /// <summary>Creates the meter of a route and method. The caller should cache it.</summary>
     public Meter MeterOf(string route, string method, bool isTimed) => new(sheet, route, method, isTimed);
 
     internal sealed class Meter(Sheet sheet, string route, string method, bool isTimed)

@@ -1,10 +1,12 @@
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Reads numbers that a part of the node keeps anyway, when somebody asks for them.</summary>
+/// <summary>Reads the current numbers of one component of the node, at each scrape of the metrics.</summary>
 internal interface ICollector
 {
-    /// <summary>Puts them on the sheet.</summary>
-    /// <param name="sheet">The scrape's.</param>
-    /// <param name="cancellation">Who asks waits no longer. What was not found out by then is left out.</param>
+    /// <summary>Writes the current values.</summary>
+    /// <param name="sheet">Receives the values.</param>
+    /// <param name="cancellation">
+    /// Cancelled when the scrape can't wait any longer. Values that are not available by then are omitted.
+    /// </param>
     ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation);
 }

@@ -3,7 +3,9 @@ using RaftCluster.Node.Leaderless;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Tables without a leader: what the other copies lack, and what was repaired.</summary>
+/// <summary>
+/// Collects the metrics of tables without a leader: what other replicas lack, repairs, requests and placement.
+/// </summary>
 internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus consensus, string self) : ICollector
 {
     /// <inheritdoc/>
@@ -21,7 +23,7 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus c
         }
 
         var measures = node?.Measures ?? new CopyMeasures();
-        // Writes are timed from the first scrape on: before that nobody would see it.
+        // Writes are timed only from the first scrape on, because nobody would see the result before.
         var spread = sheet.Histogram(Series.LeaderlessSpread);
         measures.Spread ??= took => spread.Observe(took.TotalSeconds);
         sheet.Count(Series.LeaderlessUnreadable, measures.Unreadable.Count);

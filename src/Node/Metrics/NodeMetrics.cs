@@ -4,12 +4,12 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>
-/// The metrics of one node. Who does work all the time keeps its own part of a histogram or counter, made here once: to
-/// measure is then an addition without a look-up. All else is read when somebody asks.
+/// The Prometheus metrics of one node. Hot paths keep their own labelled counter or histogram, created here once, so
+/// that recording needs no lookup. Everything else is read from an <see cref="ICollector"/> at each scrape.
 /// </summary>
 internal sealed class NodeMetrics
 {
-    /// <summary>How long a scrape may wait for what must be found out first.</summary>
+    /// <summary>How long a scrape waits for values that must be computed first.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     private readonly CollectorRegistry _registry = Prometheus.Metrics.NewCustomRegistry();
@@ -21,7 +21,7 @@ internal sealed class NodeMetrics
 
     public NodeMetrics()
     {
-        // An exemplar is stated by who has a trace; none is looked for.
+        // Callers that have a trace pass an exemplar explicitly, so the library need not look for one.
         var factory = Prometheus.Metrics.WithCustomRegistry(_registry);
         factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
         DotNetStats.Register(_registry);
@@ -40,15 +40,15 @@ internal sealed class NodeMetrics
     /// <summary>Also receives the durations of consensus; null unless a feature publishes them.</summary>
     public IConsensusObserver? Observer { get; set; }
 
-    /// <summary>Reads on their way to a row.</summary>
+    /// <summary>Reads at the read gate, and forwarded requests.</summary>
     public ReadMeters Reads { get; }
 
-    /// <summary>Agreement.</summary>
+    /// <summary>The measurements of the consensus layer.</summary>
     public ConsensusMeasures Consensus { get; }
 
-    /// <summary>The log was synced.</summary>
+    /// <summary>Records a sync of the log.</summary>
     /// <param name="took">How long it took.</param>
-    /// <param name="bytes">How many bytes it was.</param>
+    /// <param name="bytes">How many bytes were synced.</param>
     public void Synced(TimeSpan took, long bytes)
     {
         _syncs.Observe(took.TotalSeconds);
@@ -56,7 +56,7 @@ internal sealed class NodeMetrics
         Observer?.Synced(took);
     }
 
-    /// <summary>From now on a part of the node is asked at each scrape.</summary>
+    /// <summary>Registers collectors, which are called at each scrape.</summary>
     public void Add(params ReadOnlySpan<ICollector> collectors) => _collectors.AddRange(collectors);
 
     /// <summary>Adds the metrics of a feature to the page.</summary>
@@ -67,15 +67,17 @@ internal sealed class NodeMetrics
     public void Add(Sheet sheet, ICollector collector) => _featureCollectors.Add((sheet, collector));
 
     /// <summary>The media type of what <see cref="WriteAsync"/> writes.</summary>
-    /// <param name="open">Whether as OpenMetrics.</param>
+    /// <param name="open">Whether the format is OpenMetrics.</param>
     public static string ContentType(bool open) => open
         ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
         : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
 
     /// <summary>Writes all that there is to tell now. Calls must not overlap, because they share a writer.</summary>
-    /// <param name="to">Where to.</param>
-    /// <param name="open">Whether as OpenMetrics, which can bear exemplars, rather than as Prometheus's text.</param>
-    /// <param name="cancellation">The caller's.</param>
+    /// <param name="to">The output.</param>
+    /// <param name="open">
+    /// Whether to write OpenMetrics, which supports exemplars, rather than Prometheus's text format.
+    /// </param>
+    /// <param name="cancellation">Cancels the scrape.</param>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     public async Task WriteAsync(Stream to, bool open, CancellationToken cancellation)
     {

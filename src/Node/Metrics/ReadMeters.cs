@@ -4,7 +4,7 @@ using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Counts reads at the gate, and how far behind they were that passed it.</summary>
+/// <summary>Counts reads at the read gate, with their wait and staleness, and requests that were forwarded.</summary>
 internal sealed class ReadMeters
 {
     private static readonly string[] _levels = [.. Enum.GetValues<ReadConsistency>().Select(level => level.ToString().ToLowerInvariant())];
@@ -24,9 +24,9 @@ internal sealed class ReadMeters
         _forwarded = [.. _results.Select(result => sheet.Counter(Series.Forwards, result))];
     }
 
-    /// <summary>A read asked at the gate.</summary>
-    /// <param name="level">How fresh it wants the copy.</param>
-    /// <param name="passage">What the gate said.</param>
+    /// <summary>Records a read that was checked at the gate.</summary>
+    /// <param name="level">The consistency that it requested.</param>
+    /// <param name="passage">The gate's decision.</param>
     /// <param name="waited">How long that took.</param>
     public void Asked(ReadConsistency level, Passage passage, TimeSpan waited)
     {
@@ -34,12 +34,12 @@ internal sealed class ReadMeters
         _waits[(int)level].Observe(waited.TotalSeconds);
     }
 
-    /// <summary>A read that need not wait passed.</summary>
+    /// <summary>Records a read that passed without having to wait.</summary>
     public void Passed(ReadConsistency level) => _passed[(int)level * _passages.Length].Inc();
 
-    /// <summary>A read was served by this node that may be behind.</summary>
-    /// <param name="level">How fresh it wanted the copy.</param>
-    /// <param name="staleness">How far behind the copy was at most; null when nobody knows.</param>
+    /// <summary>Records the staleness of a read that this node served from a replica that may be behind.</summary>
+    /// <param name="level">The consistency that it requested.</param>
+    /// <param name="staleness">The upper bound of the replica's staleness; null if it is unknown.</param>
     public void Served(ReadConsistency level, TimeSpan? staleness)
     {
         if (staleness is { } behind)
@@ -48,6 +48,6 @@ internal sealed class ReadMeters
         }
     }
 
-    /// <summary>A request was sent on to the leader.</summary>
+    /// <summary>Records a request that was forwarded to the leader.</summary>
     public void Forwarded(Forwarded result) => _forwarded[(int)result].Inc();
 }

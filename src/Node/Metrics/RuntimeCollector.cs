@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>What the runtime says of itself, beside what the Prometheus library tells.</summary>
+/// <summary>Collects the metrics of the .NET runtime that the Prometheus library does not provide.</summary>
 internal sealed class RuntimeCollector : ICollector
 {
     private static readonly string[] _generations = ["0", "1", "2", "large", "pinned"];

@@ -8,7 +8,10 @@ internal static class Series
 {
     private static readonly SeriesList _all = [];
 
-    /// <summary>The most members a metric is parted by. A larger cluster has more parts, one for each other member.</summary>
+    /// <summary>
+    /// The number of members that the bounds on label combinations assume. A larger cluster has more combinations, one
+    /// for each other member.
+    /// </summary>
     public const int Members = 16;
 
     private const int Levels = 4;
@@ -17,7 +20,7 @@ internal static class Series
     private const int MemoryPools = 19;
     private const int FilePools = 5;
 
-    /// <summary>A table is shared by eight at most, but a cluster may know more.</summary>
+    /// <summary>A table is shared by at most eight sites, but a cluster may know more.</summary>
     private const int Sites = 7;
 
     private static readonly double[] _quick = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
@@ -27,7 +30,7 @@ internal static class Series
     private static readonly double[] _staleness = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 5, 30];
     private static readonly double[] _transfers = [0.1, 1, 5, 15, 60, 300, 1800];
 
-    // Who the node is.
+    // The node's identity and state.
     public static readonly SeriesDefinition BuildInfo = Gauge("raftcluster_build_info", "1; the labels say which version runs, on which runtime.", 1, "version", "runtime");
     public static readonly SeriesDefinition NodeInfo = Gauge("raftcluster_node_info", "1; the labels say which node of which cluster and epoch responds.", 1, "node", "cluster", "cluster_id", "epoch");
     public static readonly SeriesDefinition HealthCheck = Gauge("raftcluster_health_check", "1 when a check of /readyz passes, 0 when it fails.", 8, "check");
@@ -99,7 +102,7 @@ internal static class Series
     public static readonly SeriesDefinition FeedLagSeconds = Gauge("raftcluster_feed_reader_lag_seconds", "How long ago the first of those revisions was made.");
     public static readonly SeriesDefinition FeedClosed = Counter("raftcluster_feed_readers_closed_total", "Readers of the change feed that the node closed, by why: too slow, behind the retained history, the node stops, or the token holds no longer.", 4, "reason");
 
-    // What is kept for clients.
+    // State that is stored for clients.
     public static readonly SeriesDefinition Tables = Gauge("raftcluster_tables", "Tables that have rows or ever had, the system's own among them.");
     public static readonly SeriesDefinition Leases = Gauge("raftcluster_leases", "Leases that have not ended.");
     public static readonly SeriesDefinition Locks = Gauge("raftcluster_locks", "Locks that are held, or have guards.");
@@ -185,10 +188,10 @@ internal static class Series
     public static readonly SeriesDefinition DiskUsage = Gauge(
         "raftcluster_disk_usage_bytes", "The bytes of the data folder, by kind.", 8, "kind");
 
-    // What the node shows to others.
+    // The node's certificate.
     public static readonly SeriesDefinition CertificateExpiry = Gauge("raftcluster_certificate_expiry_timestamp_seconds", "Until when the node's certificate holds, in seconds since 1970; missing without --tls-cert.");
 
-    // Backups that the node makes by itself.
+    // Scheduled backups.
     public static readonly SeriesDefinition BackupInterval = Gauge("raftcluster_backup_interval_seconds", "How long from one backup to the next; missing without --backup-folder.");
     public static readonly SeriesDefinition BackupTime = Gauge("raftcluster_backup_last_success_timestamp_seconds", "When the newest backup was made, in seconds since 1970.");
     public static readonly SeriesDefinition BackupSize = Gauge("raftcluster_backup_last_size_bytes", "How large the newest backup is.");
@@ -222,7 +225,7 @@ internal static class Series
         "raftcluster_budget_rejections_total", "Reservations that a pool rejected. Each made a request fail or wait.",
         MemoryPools + FilePools, "pool");
 
-    // The runtime, beside what the Prometheus library tells of it.
+    // The runtime, in addition to the Prometheus library's own metrics.
     public static readonly SeriesDefinition GcPause = Counter("raftcluster_runtime_gc_pause_seconds_total", "How long all threads stood still for garbage collections.");
     public static readonly SeriesDefinition Allocated = Counter("raftcluster_runtime_allocated_bytes_total", "Bytes of objects that were made.");
     public static readonly SeriesDefinition HeapSize = Gauge("raftcluster_runtime_heap_size_bytes", "The heap after the last collection, by generation.", 5, "generation");
@@ -232,7 +235,9 @@ internal static class Series
     public static readonly SeriesDefinition TaskFailures = Counter(
         "raftcluster_background_task_failures_total", "Unexpected exceptions in background work. The log names each.");
 
-    /// <summary>What the Prometheus library tells of the process and its runtime, by its own names.</summary>
+    /// <summary>
+    /// The metrics of the process and the runtime that the Prometheus library adds, under its own names.
+    /// </summary>
     public static readonly (string Name, string Help)[] OfTheLibrary =
     [
         ("dotnet_collection_count_total", "GC collection count"),

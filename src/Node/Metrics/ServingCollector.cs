@@ -7,7 +7,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Whether the node serves, how fresh it is, who follows its changes, and how its backups are.</summary>
+/// <summary>
+/// Collects the metrics of readiness, staleness, the certificate, the change feed's readers, and backups.
+/// </summary>
 internal sealed class ServingCollector(
     NodeOptions options, Health health, Freshness freshness, ChangeHub feeds, BackupSource backups) : ICollector
 {

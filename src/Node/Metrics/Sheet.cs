@@ -3,8 +3,8 @@ using Prometheus;
 namespace RaftCluster.Node.Metrics;
 
 /// <summary>
-/// The numbers of one scrape. A gauge that is not set in it is not told: what a node does not know is missing, never a number
-/// of before.
+/// Writes the values of a scrape into the Prometheus registry. A gauge that is not set between <see cref="Begin"/> and
+/// <see cref="End"/> is omitted, so an unknown value is missing rather than stale.
 /// </summary>
 internal sealed class Sheet
 {
@@ -36,21 +36,21 @@ internal sealed class Sheet
         }
     }
 
-    /// <summary>Makes a sheet of further series, which are told with these.</summary>
+    /// <summary>Creates a writer for additional series in the same registry.</summary>
     public Sheet Beside(IEnumerable<SeriesDefinition> all) => new(_factory, all);
 
-    /// <summary>A counter's part, to be kept by who counts.</summary>
+    /// <summary>The counter for these label values, which the caller may cache.</summary>
     public ICounter Counter(SeriesDefinition series, params string[] labels) =>
         labels.Length == 0 ? _counters[series] : _counters[series].WithLabels(labels);
 
-    /// <summary>A histogram's part, to be kept by who measures.</summary>
+    /// <summary>The histogram for these label values, which the caller may cache.</summary>
     public IHistogram Histogram(SeriesDefinition series, params string[] labels) =>
         labels.Length == 0 ? _histograms[series] : _histograms[series].WithLabels(labels);
 
     /// <summary>Begins a scrape.</summary>
     public void Begin() => _set.Clear();
 
-    /// <summary>Says what a gauge is now; null for not known.</summary>
+    /// <summary>Sets a gauge; null if its value is unknown.</summary>
     public void Set(SeriesDefinition series, double? now, params string[] labels)
     {
         if (now is not { } known)
@@ -70,13 +70,13 @@ internal sealed class Sheet
         }
     }
 
-    /// <summary>Says what holds or not.</summary>
+    /// <summary>Sets a gauge to 1 or 0.</summary>
     public void Set(SeriesDefinition series, bool holds, params string[] labels) => Set(series, holds ? 1 : 0, labels);
 
-    /// <summary>Says how far a count has come that is kept elsewhere.</summary>
+    /// <summary>Raises a counter to a total that is counted elsewhere.</summary>
     public void Count(SeriesDefinition series, double sum, params string[] labels) => Counter(series, labels).IncTo(sum);
 
-    /// <summary>As <see cref="Count"/>, for a part that may begin anew at 0, or end.</summary>
+    /// <summary>Like <see cref="Count"/>, for a counter that may restart at 0, or disappear.</summary>
     public void CountWhileKnown(SeriesDefinition series, double sum, params string[] labels)
     {
         _passing.Add(series);
@@ -89,7 +89,7 @@ internal sealed class Sheet
         Count(series, sum, labels);
     }
 
-    /// <summary>Ends a scrape: takes back what was not said in it.</summary>
+    /// <summary>Ends a scrape, and removes the series that were not set in it.</summary>
     public void End()
     {
         foreach (var series in _passing)

@@ -5,7 +5,9 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>Links to other clusters, and conflicts of both kinds of tables that have them.</summary>
+/// <summary>
+/// Collects the metrics of links to other sites, and of conflicts in shared tables and tables without a leader.
+/// </summary>
 /// <param name="sites">The links; null before there are any.</param>
 /// <param name="store">Counts the conflicts of shared tables.</param>
 /// <param name="leaderless">Counts those of tables without a leader.</param>

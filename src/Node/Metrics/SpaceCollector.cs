@@ -2,7 +2,7 @@ using RaftCluster.Node.Space;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>The room on the disk, and what takes it.</summary>
+/// <summary>Collects the metrics of free disk space and of the data folder's size.</summary>
 internal sealed class SpaceCollector(NodeSpace space) : ICollector
 {
     /// <inheritdoc/>
@@ -20,7 +20,7 @@ internal sealed class SpaceCollector(NodeSpace space) : ICollector
         }
         catch (OperationCanceledException)
         {
-            // A folder that takes so long to be added up is told when it is, and the rest now.
+            // Measuring the folder takes too long. A later scrape reports its size, and this one the rest.
         }
     }
 

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>The rows, what is kept for clients, and RocksDB beneath.</summary>
+/// <summary>Collects the metrics of the rows, leases, locks and idempotency keys, and of RocksDB.</summary>
 internal sealed class StoreCollector(NodeOptions options, IStateMachine store) : ICollector
 {
     /// <inheritdoc/>

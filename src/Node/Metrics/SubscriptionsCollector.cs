@@ -2,8 +2,8 @@ using RaftCluster.Node.Subscriptions;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>How the subscriptions stand, on the node that leads.</summary>
-/// <param name="survey">Tells it; it has none on another node.</param>
+/// <summary>Collects the metrics of subscriptions, on the leader.</summary>
+/// <param name="survey">Returns the subscriptions' status; empty on a node that does not lead.</param>
 internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus>> survey) : ICollector
 {
     /// <inheritdoc/>

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Metrics;
 
-/// <summary>What became of the writes that devices uploaded while this node led.</summary>
+/// <summary>Counts the outcomes of the writes that devices uploaded while this node led.</summary>
 internal sealed class UploadCounts : ICollector
 {
     private static readonly RefusalKind[] _kinds = Enum.GetValues<RefusalKind>();
@@ -12,7 +12,7 @@ internal sealed class UploadCounts : ICollector
     private long _applied;
     private long _outOfStep;
 
-    /// <summary>Counts an upload that was decided, and is no replay.</summary>
+    /// <summary>Counts the writes of an upload that was decided. Do not call it for a replay.</summary>
     public void Count(int writes, OperationResult.Uploaded upload)
     {
         if (upload.State == UploadState.OutOfStep)

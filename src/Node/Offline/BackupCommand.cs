@@ -10,7 +10,9 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary><c>raftcluster-node backup</c>: checks backups and makes data folders of them, without a running node.</summary>
+/// <summary>
+/// <c>raftcluster-node backup</c>: verifies backups and restores them into data folders, without a running node.
+/// </summary>
 internal static class BackupCommand
 {
     /// <summary>What <c>--help</c> prints.</summary>
@@ -38,8 +40,8 @@ internal static class BackupCommand
     private static readonly string[] _verify = ["--scratch"];
     private static readonly string[] _restore = ["--data", "--node", "--http", "--peer", "--cluster", "--to-revision"];
 
-    /// <summary>Runs it.</summary>
-    /// <param name="words">The words after <c>backup</c>.</param>
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>backup</c>.</param>
     /// <param name="output">Standard output.</param>
     /// <param name="error">Standard error.</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
@@ -68,9 +70,15 @@ internal static class BackupCommand
             return Task.FromResult(ExitCode.Ok);
         }
 
-        fault ??= verb is not ("verify" or "restore") ? "backup needs verify or restore"
-            : read.Rest.Count == 0 ? $"backup {verb} needs the file of a backup"
-            : null;
+        if (verb is not ("verify" or "restore"))
+        {
+            fault ??= "backup needs verify or restore";
+        }
+        else if (read.Rest.Count == 0)
+        {
+            fault ??= $"backup {verb} needs the file of a backup";
+        }
+
         BackupRestore? restore = null;
         fault ??= isVerify ? null : ReadRestore(read, out restore);
         if (fault is not null)
@@ -84,7 +92,7 @@ internal static class BackupCommand
             : RestoreAsync(restore!, read, output, error));
     }
 
-    /// <summary>Turns what goes wrong into a line and a code.</summary>
+    /// <summary>Runs a command, and turns its failure into an error line and an exit code.</summary>
     public static async Task<int> GuardAsync(TextWriter error, Func<Task<int>> run)
     {
         var (code, message) = (0, "");

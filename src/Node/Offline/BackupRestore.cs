@@ -17,8 +17,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>Makes a data folder of backups: the first node of a new cluster, in a new epoch of the history.</summary>
-/// <param name="Data">The folder, which must be empty or not there.</param>
+/// <summary>
+/// Restores backups into a data folder, which becomes the first node of a new cluster, in a new epoch of the history.
+/// </summary>
+/// <param name="Data">The folder, which must be empty or not exist.</param>
 /// <param name="Node">The node's id.</param>
 /// <param name="Http">The address of the node's HTTP API.</param>
 /// <param name="Peer">The address at which the node listens for other nodes.</param>
@@ -29,16 +31,16 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
     public bool? Raises { get; init; }
 
-    /// <summary>Whether the rows of placed tables stay out, for <c>raftctl backup load</c> to bring them.</summary>
+    /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
     public bool RowsLater { get; init; }
 
-    /// <summary>Does it.</summary>
+    /// <summary>Runs the restore.</summary>
     /// <param name="chain">The backups.</param>
-    /// <returns>What was made, or why it was not.</returns>
-    /// <exception cref="BackupException">A backup is damaged; nothing is left of what was begun.</exception>
-    /// <exception cref="StorageException">The disk failed; nothing is left of what was begun.</exception>
-    /// <exception cref="IOException">The disk failed; nothing is left of what was begun.</exception>
-    /// <exception cref="LogFailedException">The disk failed; nothing is left of what was begun.</exception>
+    /// <returns>The result, or why the restore failed.</returns>
+    /// <exception cref="BackupException">A backup is damaged; the partial restore was removed.</exception>
+    /// <exception cref="StorageException">The disk failed; the partial restore was removed.</exception>
+    /// <exception cref="IOException">The disk failed; the partial restore was removed.</exception>
+    /// <exception cref="LogFailedException">The disk failed; the partial restore was removed.</exception>
     public async Task<(StartFault? Fault, Restored? Restored)> RunAsync(BackupChain chain)
     {
         var data = Path.GetFullPath(Data);
@@ -86,8 +88,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var disk = LocalDisk.Instance;
         var last = chain.Headers[^1];
 
-        // The log's folder first: a data folder that has one and no identity is refused, so a crash from here on leaves
-        // nothing that a node would start on.
+        // Create the log folder first. A node rejects a data folder that has a log folder but no identity, so it can't
+        // start on what a crash leaves from here on.
         var log = Path.Combine(folder.Path, LogFolder.Name);
         disk.CreateFolder(log);
         chain.SkipsCopies = RowsLater;
@@ -105,7 +107,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var copies = Path.Combine(folder.Path, StorePointer.First.Folder, CopiesFile.Name);
         if (File.Exists(copies))
         {
-            // The node takes them over when it starts.
+            // The node imports these rows when it starts.
             File.Move(copies, Path.Combine(folder.Path, CopiesFile.Restored));
             disk.SyncFolder(folder.Path);
         }
@@ -171,7 +173,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
     }
 
-    /// <summary>An id that no other cluster has: not even one restored from the same backup.</summary>
+    /// <summary>Generates a random cluster id, so that even clusters restored from the same backup differ.</summary>
     public static string NewClusterId()
     {
         Span<byte> id = stackalloc byte[sizeof(ulong)];
@@ -179,7 +181,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         return BinaryPrimitives.ReadUInt64BigEndian(id).ToString("x16", CultureInfo.InvariantCulture);
     }
 
-    /// <summary>A failure is thrown to whoever asked, for here is no node to stop.</summary>
+    /// <summary>
+    /// The log's callback for fatal errors. It does nothing, because there is no node to stop, and the failure is
+    /// thrown to the caller.
+    /// </summary>
     private static void Leave(int code, string message)
     {
     }
@@ -194,10 +199,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     }
 }
 
-/// <summary>What a restore made.</summary>
+/// <summary>The result of a restore.</summary>
 /// <param name="Position">The position of the backups' rows.</param>
-/// <param name="Identity">Whose folder it is.</param>
-/// <param name="RaisedTo">The revision at which the new cluster goes on; null when it was not raised.</param>
+/// <param name="Identity">The identity of the new node.</param>
+/// <param name="RaisedTo">The revision at which the new cluster continues; null if it was not raised.</param>
 internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity, long? RaisedTo)
 {
     /// <summary>The tables without a leader.</summary>

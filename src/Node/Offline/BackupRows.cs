@@ -6,12 +6,12 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>Goes through a backup's rows of tables without a leader, and stores nothing on the way.</summary>
+/// <summary>Streams a backup's rows of tables without a leader, without storing them.</summary>
 internal static class BackupRows
 {
     /// <summary>
-    /// Writes the rows as <c>raftctl backup load</c> sends them. A row of table 0 comes first, and says when the backup
-    /// was made. Once the backup is proven whole, a row without a key follows for each table.
+    /// Writes the rows in the form that <c>raftctl backup load</c> sends. A row of table 0 comes first, with the time
+    /// of the backup. After the whole backup has been verified, a row without a key marks the end of each table.
     /// </summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
     public static void Print(string file, Stream output)
@@ -58,7 +58,10 @@ internal static class BackupRows
         return reader.Header;
     }
 
-    /// <summary>Holds the beginning of a row until its end is there.</summary>
+    /// <summary>
+    /// A stream that writes the rows of the selected tables to the output. It buffers an incomplete row until the rest
+    /// arrives.
+    /// </summary>
     private sealed class Filter(Stream output, Func<long, bool> isWanted) : MemoryStream
     {
         private readonly ArrayBufferWriter<byte> _rows = new();

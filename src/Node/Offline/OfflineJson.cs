@@ -6,12 +6,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>What commands without a running node print for programs: one object on one line.</summary>
+/// <summary>The JSON output of the offline commands: one object on one line.</summary>
 internal static class OfflineJson
 {
     private static readonly JsonWriterOptions _options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>An object with the members that are written into it.</summary>
+    /// <summary>Builds an object whose members the callback writes.</summary>
     public static string Write(Action<Utf8JsonWriter> write)
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -25,7 +25,7 @@ internal static class OfflineJson
         return Encoding.UTF8.GetString(bytes.WrittenSpan);
     }
 
-    /// <summary>Writes where rows stand.</summary>
+    /// <summary>Writes the members of an applied position.</summary>
     public static void Write(Utf8JsonWriter json, in AppliedPosition position)
     {
         json.WriteNumber("revision", position.Revision);

@@ -3,7 +3,10 @@ using RaftCluster.Node.Leaderless;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary><c>raftcluster-node recover</c>: what is left when a majority of the nodes is lost for good.</summary>
+/// <summary>
+/// <c>raftcluster-node recover</c>: starts a new cluster from a surviving data folder, when a majority of the nodes is
+/// permanently lost.
+/// </summary>
 internal static class RecoverCommand
 {
     private const string Accept = "--i-accept-data-loss";
@@ -23,8 +26,8 @@ internal static class RecoverCommand
         Exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full.
         """;
 
-    /// <summary>Runs it.</summary>
-    /// <param name="words">The words after <c>recover</c>.</param>
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>recover</c>.</param>
     /// <param name="output">Standard output.</param>
     /// <param name="error">Standard error.</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
@@ -39,10 +42,19 @@ internal static class RecoverCommand
         }
 
         string[] folders = read["--data"]?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
-        fault ??= read.Rest.Count > 0 ? $"'{read.Rest[0]}' belongs to no option"
-            : folders.Length == 0 ? "--data is missing: the data folders that are left, with commas between them"
-            : folders.Select(Path.GetFullPath).Distinct().Count() < folders.Length ? "--data names a folder twice"
-            : null;
+        if (read.Rest.Count > 0)
+        {
+            fault ??= $"'{read.Rest[0]}' belongs to no option";
+        }
+        else if (folders.Length == 0)
+        {
+            fault ??= "--data is missing: the data folders that are left, with commas between them";
+        }
+        else if (fault is null && folders.Select(Path.GetFullPath).Distinct().Count() < folders.Length)
+        {
+            fault = "--data names a folder twice";
+        }
+
         var both = RevisionRaise.Read(read, out var raises);
         fault ??= both;
         if (fault is not null)

@@ -14,8 +14,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Offline;
 
 /// <summary>
-/// Makes a cluster of one member of what a lost quorum left: a new cluster id, the next epoch, the folder's own node as the
-/// only member. All that its log holds counts; the small files that change are kept beside them.
+/// Recovers from a lost quorum. It turns the surviving data folder with the newest log into a one-member cluster, with
+/// a new cluster id and the next epoch. Every entry in that log counts as committed. The small files that it changes
+/// are first saved in a subfolder.
 /// </summary>
 internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 {
@@ -24,26 +25,26 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
     public bool? Raises { get; init; }
 
-    /// <summary>The revision at which the new cluster goes on; null when it was not raised.</summary>
+    /// <summary>The revision at which the new cluster continues; null if it was not raised.</summary>
     public long? RaisedTo { get; private set; }
 
     /// <summary>All folders that were named.</summary>
     public ImmutableArray<SurvivingFolder> Folders => folders;
 
-    /// <summary>The one that holds most of the history; null when none can be used.</summary>
+    /// <summary>The usable folder with the newest log; null if none is usable.</summary>
     public SurvivingFolder? Newest => folders.Where(folder => folder.IsUsable).MaxBy(Rank);
 
-    /// <summary>A folder that may hold more than <see cref="Newest"/> and can't be used.</summary>
+    /// <summary>An unusable folder that may hold more than <see cref="Newest"/>.</summary>
     public SurvivingFolder? Lost => folders
         .Where(folder => !folder.IsUsable && folder.Last.Index > 0)
         .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
 
-    /// <summary>The folders that have another history than <see cref="Newest"/>.</summary>
+    /// <summary>The folders whose history differs from that of <see cref="Newest"/>.</summary>
     public List<SurvivingFolder> Apart => field ??= Newest is { } newest
         ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.IsApartFrom(folder))]
         : [];
 
-    /// <summary>Why nothing can be made of them; null when something can.</summary>
+    /// <summary>Why these folders can't be recovered; null if they can.</summary>
     public string? Refusal()
     {
         if (folders.FirstOrDefault(folder => folder.User is not null) is { } used)
@@ -71,11 +72,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
-    /// <summary>Does it.</summary>
-    /// <param name="now">The time, for the record that is kept.</param>
-    /// <param name="identity">Whose folder it is now.</param>
-    /// <returns>Why it was not done; null when it was.</returns>
-    /// <exception cref="IOException">The disk failed; the same command again goes on.</exception>
+    /// <summary>Runs the recovery.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="identity">The folder's new identity.</param>
+    /// <returns>Why it failed; null on success.</returns>
+    /// <exception cref="IOException">The disk failed. Running the command again continues the recovery.</exception>
     public StartFault? Run(DateTimeOffset now, out NodeIdentity? identity)
     {
         identity = null;
@@ -88,11 +89,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         using (folder)
         using (var audit = AuditLog.Of(chosen.Path, chosen.Identity!.Node))
         {
-            // What can't be written there is not done: here as on a node that runs.
+            // As on a running node, the action happens only if it can be written to the audit log.
             var entry = audit.BeginAsync(AuditAction.OfUser("recover", json => json.WriteString("data", chosen.Path))).AsTask().GetAwaiter().GetResult();
             var raises = Raises ?? chosen.HasEtcdClients();
             var made = Change(chosen, now);
-            // Last: a node with such an entry must never meet the old cluster again.
+            // This must come last: once the log has the new entry, the node must never contact the old cluster again.
             RaisedTo = ForkAsync(chosen, made, raises, now).GetAwaiter().GetResult();
             audit.EndAsync(entry, AuditLog.Applied, json =>
             {
@@ -104,8 +105,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         }
     }
 
-    // The rule by which Raft's voters judge logs: who has the newer last entry has everything that was committed, as far
-    // as any of these has it.
+    // Raft's rule for comparing logs: the one with the newer last entry has every committed entry that any of the
+    // others has.
     private static (long, long, long) Rank(SurvivingFolder folder) =>
         (folder.Last.Term, folder.Last.Index, folder.Rows?.Position.Index ?? 0);
 
@@ -124,12 +125,14 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         var kept = Keep(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(kept, "recovery.json"), Record(chosen, identity, now));
 
-        // Before the identity: a node that does not know the ancestor takes its own replicas for foreign ones.
+        // Save the lineage before the identity. A node that does not know its ancestor would treat its own replicas as
+        // foreign.
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
         CopyLineage.Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
             .Save(chosen.Path);
 
-        // The identity first: with a new cluster id this node meets nobody of the old cluster, whatever a crash leaves of the rest.
+        // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
+        // crash interrupts what follows.
         SmallFile.Replace(disk, Path.Combine(chosen.Path, SurvivingFolder.IdentityName), identity.ToJson());
         ConfigurationStore.Replace(
             disk,
@@ -155,7 +158,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     public static ulong IdOf(NodeIdentity identity) =>
         ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
-    /// <summary>Notes the last revision of the old history, and raises the revision or shifts the ids.</summary>
+    /// <summary>Records the last revision of the old history, and raises the revision or shifts the ids.</summary>
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen, NodeIdentity identity, bool raises, DateTimeOffset now)
     {
@@ -166,7 +169,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             return null;
         }
 
-        // A failure is thrown to whoever asked, for here is no node to stop.
+        // There is no node to stop here, so a failure is only thrown to the caller.
         await using var storage = await NodeStorage.OpenAsync(
             chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
             .ConfigureAwait(false);
@@ -180,7 +183,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         chosen.Members?.StateVersion >= EntryFormats.OfLeaderless
         || Directory.Exists(Path.Combine(chosen.Path, LocalCopy.FolderName));
 
-    /// <summary>The member at addresses that were checked before.</summary>
+    /// <summary>Builds a member from addresses that were already validated.</summary>
     public static Member MemberAt(string node, string http, string peer)
     {
         _ = Addresses.ReadUrl(http, out var url);
@@ -188,7 +191,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         return new Member(node, url, address);
     }
 
-    /// <summary>Copies what is about to change.</summary>
+    /// <summary>Saves copies of the files that are about to change, and returns their folder.</summary>
     private static string Keep(SurvivingFolder chosen, int epoch)
     {
         var disk = LocalDisk.Instance;
@@ -196,7 +199,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         disk.CreateFolder(kept);
         foreach (var name in _changed)
         {
-            // What an earlier run that was cut off has kept is the older one.
+            // Keep a copy from an earlier, interrupted run, because that one is the original.
             if (SmallFile.Read(disk, Path.Combine(chosen.Path, name)) is { } content && SmallFile.Read(disk, Path.Combine(kept, name)) is null)
             {
                 SmallFile.Replace(disk, Path.Combine(kept, name), content);

@@ -3,10 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>Says what folders hold.</summary>
+/// <summary>Prints what each surviving data folder contains.</summary>
 internal static class RecoveryReport
 {
-    /// <summary>For people.</summary>
+    /// <summary>Prints the report for people.</summary>
     public static void Write(TextWriter output, Recovery recovery)
     {
         foreach (var folder in recovery.Folders)
@@ -53,7 +53,7 @@ internal static class RecoveryReport
         }
     }
 
-    /// <summary>For programs.</summary>
+    /// <summary>Writes the report as JSON.</summary>
     public static void Write(Utf8JsonWriter json, Recovery recovery)
     {
         json.WriteStartArray("folders");

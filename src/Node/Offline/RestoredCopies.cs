@@ -9,22 +9,24 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>A table without a leader, as backups have it.</summary>
+/// <summary>A table without a leader, as restored from backups.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Rows">How many rows it had when its backup was made.</param>
 /// <param name="File">That backup; null when none has the table's rows.</param>
 internal sealed record RestoredTable(string Name, long Rows, string? File)
 {
-    /// <summary>Whether its rows are from after the restored revision, and a column takes no null.</summary>
+    /// <summary>
+    /// Whether its rows are newer than the restored revision, and it has a column that is not nullable.
+    /// </summary>
     public bool MayLackColumns { get; init; }
 }
 
-/// <summary>Takes each table without a leader from the last backup that has it.</summary>
+/// <summary>Restores each table without a leader from the last backup that has its rows.</summary>
 internal static class RestoredCopies
 {
-    /// <summary>Leaves the rows of all such tables in the file <see cref="CopiesFile.Name"/>, on the disk.</summary>
+    /// <summary>Collects the rows of all such tables in the file <see cref="CopiesFile.Name"/>, and syncs it.</summary>
     /// <param name="chain">The backups.</param>
-    /// <param name="folder">Where <see cref="BackupChain.Assemble"/> has put them together.</param>
+    /// <param name="folder">The folder in which <see cref="BackupChain.Assemble"/> assembled them.</param>
     /// <param name="upTo">The revision at which that stopped; null for the last one.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long? upTo)
     {
@@ -63,8 +65,8 @@ internal static class RestoredCopies
             })];
     }
 
-    /// <summary>Fetches the rows of the tables of all voters, after a chain was put together without any.</summary>
-    /// <returns>The names of the placed tables, whose rows stay out.</returns>
+    /// <summary>Extracts the rows of the tables that are not placed, after a chain was assembled without any.</summary>
+    /// <returns>The names of the placed tables, whose rows are left out.</returns>
     public static string[] LeavePlacedOut(BackupChain chain, string folder)
     {
         var placed = TablesOf(folder).Where(Partitions.ArePlaced).ToDictionary(

@@ -10,23 +10,23 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Offline;
 
 /// <summary>
-/// Moves a restored or recovered store past every revision that the old cluster can have reached. etcd's clients know
-/// no epochs: only "compacted" tells them to read everything again. Ids of leases and fences count revisions too.
-/// Where the revision and the history stay, those ids alone are moved, by an offset.
+/// Moves a restored or recovered store past every revision that the old cluster can have reached. etcd clients know no
+/// epochs, so only a "compacted" error makes them read everything again. Lease ids and fences derive from revisions
+/// too. If the revision and the history are kept, only those ids are moved, by an offset.
 /// </summary>
 internal static class RevisionRaise
 {
-    /// <summary>Raises the revision, also of a cluster that etcd's clients have not used.</summary>
+    /// <summary>Raises the revision, even if etcd clients have not used the cluster.</summary>
     public const string Raise = "--raise-revision";
 
-    /// <summary>Keeps the revision and the history, also of a cluster that etcd's clients have used.</summary>
+    /// <summary>Keeps the revision and the history, even if etcd clients have used the cluster.</summary>
     public const string Keep = "--keep-revision";
 
-    /// <summary>Tells people that <see cref="KeepsIdsApart"/> does not hold.</summary>
+    /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
     public const string IdsComeAgain =
         $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, do this with {Raise}";
 
-    /// <summary>Tells people what to do if the cluster got its first clients of etcd after the backup.</summary>
+    /// <summary>The hint for a cluster that may have got its first etcd clients after the backup.</summary>
     public const string NoEtcdClients =
         $"the backup knows of no client of etcd: if one came later, its watches miss changes unless you use {Raise}";
 
@@ -34,34 +34,35 @@ internal static class RevisionRaise
     private const int ReadBytes = 4 << 20;
 
     /// <summary>Reads the two switches.</summary>
-    /// <param name="words">The command's words.</param>
-    /// <param name="raises">Whether to raise; null when neither is stated.</param>
-    /// <returns>What is wrong; null when nothing is.</returns>
+    /// <param name="words">The command's arguments.</param>
+    /// <param name="raises">Whether to raise; null if neither switch is given.</param>
+    /// <returns>A usage error, or null.</returns>
     public static string? Read(Words words, out bool? raises)
     {
         raises = words.Has(Raise) || words.Has(Keep) ? words.Has(Raise) : null;
         return words.Has(Raise) && words.Has(Keep) ? $"{Raise} and {Keep} exclude each other" : null;
     }
 
-    /// <summary>Tells people what became of the revision.</summary>
+    /// <summary>The message that reports a raised revision.</summary>
     public static string Describe(long raisedTo) => FormattableString.Invariant(
         $"the revision is raised to {raisedTo}, and older history is dropped: etcd's clients read everything again");
 
     /// <summary>
-    /// The revision to go on at: the time in microseconds. No cluster makes revisions that fast, so a later restore
-    /// passes an earlier one, whichever backups they take.
+    /// The revision to continue at: the time in microseconds. No cluster creates revisions that fast, so a later
+    /// restore gets a higher revision than an earlier one, whichever backups they use.
     /// </summary>
     public static long TargetOf(in AppliedPosition position, DateTimeOffset now)
     {
         var clock = UnixTime.ToMicroseconds(now);
 
-        // A slow clock, or a revision that somebody raised beyond it, says nothing of how far the old cluster came.
+        // If the clock is behind, or the revision was already raised beyond it, the time does not bound the old
+        // cluster's revisions. Add a margin instead.
         return clock > position.Revision && clock > position.Time
             ? clock
             : Math.Max(position.Revision, position.Time) + Margin + Math.Max(0, clock - position.Time);
     }
 
-    /// <summary>Applies the rest of a log, all of which counts.</summary>
+    /// <summary>Applies the rest of a log, treating all of it as committed.</summary>
     public static void ApplyRest(RowStore rows, IRaftLog log)
     {
         while (rows.Applied.Index < log.LastIndex)
@@ -75,7 +76,7 @@ internal static class RevisionRaise
 
     /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
     /// <param name="rows">The rows.</param>
-    /// <param name="log">Their log, all of which counts.</param>
+    /// <param name="log">Their log, all of which is treated as committed.</param>
     /// <param name="raises">Whether to raise.</param>
     /// <param name="stateVersion">The cluster's state version.</param>
     /// <param name="now">The time.</param>
@@ -100,8 +101,8 @@ internal static class RevisionRaise
     /// <param name="hasEtcdClients">Whether etcd's clients have used the cluster. The new one remembers that.</param>
     /// <param name="raises">Whether to raise.</param>
     /// <param name="now">The time.</param>
-    /// <param name="stateVersion">The cluster's state version, as a backup states it.</param>
-    /// <returns>Where the rows stand afterwards.</returns>
+    /// <param name="stateVersion">The cluster's state version, from the backup's header.</param>
+    /// <returns>The applied position afterwards.</returns>
     public static AppliedPosition Run(
         string folder, bool hasEtcdClients, bool raises, DateTimeOffset now, int stateVersion = 0)
     {
@@ -119,7 +120,7 @@ internal static class RevisionRaise
         return rows.Applied;
     }
 
-    /// <summary>Whether the new cluster gives out no fence and no id of a lease that the old one may have given.</summary>
+    /// <summary>Whether the new cluster is certain not to reuse a fence or a lease id of the old one.</summary>
     public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || stateVersion >= Notes.FirstWithIdOffset;
 
     private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
@@ -137,8 +138,8 @@ internal static class RevisionRaise
     }
 
     /// <summary>
-    /// A running kube-apiserver panics when the key of its compactions is gone, and a backup from before the first
-    /// one lacks it. The value is the one that the first compaction writes.
+    /// Creates Kubernetes' compaction key if it is missing. A running kube-apiserver panics when that key is gone, and
+    /// a backup from before the first compaction lacks it. The value is the one that the first compaction writes.
     /// </summary>
     private static Transaction[] KeyOfKubernetes(IRowReader view)
     {
@@ -150,7 +151,8 @@ internal static class RevisionRaise
     }
 
     /// <summary>
-    /// Subscriptions that have delivered everything go on behind the new revision. The others are lost.
+    /// The transactions that raise the revision. Subscriptions without a backlog continue after the new revision; the
+    /// others are lost.
     /// </summary>
     private static Transaction[] RaiseOf(IRowReader view, long target)
     {
@@ -169,7 +171,7 @@ internal static class RevisionRaise
     private static void Apply(RowStore rows, byte[][] transactions) =>
         rows.Apply(rows.Applied.Index + 1, Math.Max(1, rows.Applied.Term), EntryOf(rows, transactions));
 
-    // The history's own time: this machine's clock may be ahead of the nodes' clocks.
+    // Use the history's time, because this machine's clock may be ahead of the nodes' clocks.
     private static byte[] EntryOf(RowStore rows, byte[][] transactions) => EntryCodec.ComposeEntry(
         RequestId.From(Guid.NewGuid()),
         rows.Applied.Time,

@@ -14,15 +14,18 @@ using LogPlace = RaftCluster.Node.Consensus.Snapshots.LogPlace;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>What a data folder holds, all of it read and nothing changed.</summary>
+/// <summary>
+/// The state of a data folder that survived a lost quorum, as found by reading all of it. <see cref="Recovery"/>
+/// compares these to choose the folder to continue from.
+/// </summary>
 internal sealed record SurvivingFolder(string Path)
 {
     public const string IdentityName = "identity.json";
 
-    /// <summary>Whose it is; null when that can't be told.</summary>
+    /// <summary>The node's identity; null if it can't be read.</summary>
     public NodeIdentity? Identity { get; init; }
 
-    /// <summary>Who uses it now; null for nobody.</summary>
+    /// <summary>The process that uses it now; null for none.</summary>
     public string? User { get; init; }
 
     /// <summary>The term its node was in.</summary>
@@ -31,7 +34,7 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The last entry that it holds, in its log or in its rows.</summary>
     public LogPlace Last { get; init; }
 
-    /// <summary>What of that was applied to the rows on the disk; the rest is applied at the next start.</summary>
+    /// <summary>The rows on disk. Later log entries are applied at the next start.</summary>
     public StoreSurvey? Rows { get; init; }
 
     /// <summary>What it knows of its history.</summary>
@@ -43,10 +46,10 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The newest members that it knows.</summary>
     public ClusterConfiguration? Members { get; init; }
 
-    /// <summary>What makes it unfit; empty when nothing does.</summary>
+    /// <summary>The problems that make it unusable; empty if there are none.</summary>
     public ImmutableArray<string> Faults { get; init; } = [];
 
-    /// <summary>Whether a cluster can be made of it.</summary>
+    /// <summary>Whether a cluster can be recovered from it.</summary>
     public bool IsUsable => Faults.IsEmpty;
 
     /// <summary>Reads a folder.</summary>
@@ -82,7 +85,7 @@ internal sealed record SurvivingFolder(string Path)
             .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(note) >= 0);
     }
 
-    /// <summary>Whether this folder, whose log is the newer one, is of another history than that one.</summary>
+    /// <summary>Whether this folder, which has the newer log, belongs to a different history than the other.</summary>
     /// <exception cref="IOException">The log can't be read.</exception>
     public bool IsApartFrom(SurvivingFolder other)
     {
@@ -140,7 +143,7 @@ internal sealed record SurvivingFolder(string Path)
             return found.With($"its rows are damaged: {damaged.Reason}");
         }
 
-        // A snapshot's installation that was cut off is finished by the next start: the rows hold more than the log.
+        // A snapshot installation was interrupted, so the rows are ahead of the log. The next start finishes it.
         var last = pointer.Index > Last.Index && rows.Position.Index >= pointer.Index ? new LogPlace(pointer.Index, pointer.Term) : Last;
         var lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Position.Time);
         found = found with { Rows = rows, Last = last, Lineage = lineage };

@@ -5,15 +5,17 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>Everything there is to say of backups that are in order.</summary>
+/// <summary><c>raftcluster-node backup verify</c>: checks backups, and prints what they contain.</summary>
 internal static class VerifiedBackup
 {
-    /// <summary>Checks backups, and says what they are.</summary>
-    /// <param name="files">A full backup and its increments; or a single increment, of which the bytes alone can be checked.</param>
-    /// <param name="isQuick">Whether the checksums are enough.</param>
-    /// <param name="scratch">Where the rows are put together; null for the system's folder for such things.</param>
-    /// <param name="asJson">For programs.</param>
-    /// <param name="output">Where it is said.</param>
+    /// <summary>Verifies backups, and prints a description of them.</summary>
+    /// <param name="files">
+    /// A full backup and its increments; or a single increment, of which only the checksums can be verified.
+    /// </param>
+    /// <param name="isQuick">Whether to verify only the checksums.</param>
+    /// <param name="scratch">The folder in which to assemble the rows; null for the system's temporary folder.</param>
+    /// <param name="asJson">Whether to print JSON.</param>
+    /// <param name="output">The output.</param>
     /// <exception cref="BackupException">Something is damaged.</exception>
     /// <exception cref="StorageException">Something is damaged, or the disk failed.</exception>
     public static int Run(IReadOnlyList<string> files, bool isQuick, string? scratch, bool asJson, TextWriter output)
@@ -61,7 +63,7 @@ internal static class VerifiedBackup
         }
     }
 
-    /// <summary>Says which backup each table without a leader comes from.</summary>
+    /// <summary>Prints which backup each table without a leader comes from.</summary>
     public static void Say(TextWriter output, IReadOnlyList<RestoredTable> leaderless)
     {
         foreach (var table in leaderless.Where(table => table.File is not null))
@@ -70,7 +72,7 @@ internal static class VerifiedBackup
         }
     }
 
-    /// <summary>The same for programs; nothing when there is no such table.</summary>
+    /// <summary>Writes the same as JSON; nothing if there is no such table.</summary>
     public static void Write(Utf8JsonWriter json, IReadOnlyList<RestoredTable> leaderless)
     {
         if (leaderless.Count == 0)
@@ -90,7 +92,9 @@ internal static class VerifiedBackup
         json.WriteEndObject();
     }
 
-    /// <summary>An increment by itself, with all its bytes checked; null for another backup.</summary>
+    /// <summary>
+    /// If the file is an increment, verifies its checksums and returns its header; otherwise returns null.
+    /// </summary>
     private static BackupHeader? Alone(string file)
     {
         using var reader = BackupReader.Open(file);

@@ -2,7 +2,9 @@ using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Offline;
 
-/// <summary>The words of a command that needs no running node: options with a value, switches, and the rest in order.</summary>
+/// <summary>
+/// The parsed arguments of an offline command: options with a value, switches, and positional arguments.
+/// </summary>
 internal sealed class Words
 {
     private readonly Dictionary<string, string> _options = [];
@@ -12,23 +14,23 @@ internal sealed class Words
     {
     }
 
-    /// <summary>What is neither an option nor its value.</summary>
+    /// <summary>The positional arguments, in order.</summary>
     public List<string> Rest { get; } = [];
 
-    /// <summary>Whether help was asked for.</summary>
+    /// <summary>Whether help was requested.</summary>
     public bool Help { get; private set; }
 
-    /// <summary>An option's value; null when it was not stated.</summary>
+    /// <summary>An option's value; null if it was not given.</summary>
     public string? this[string option] => _options.GetValueOrDefault(option);
 
-    /// <summary>Whether a switch was stated.</summary>
+    /// <summary>Whether a switch was given.</summary>
     public bool Has(string name) => _switches.Contains(name);
 
-    /// <summary>Reads words.</summary>
-    /// <param name="words">The words.</param>
+    /// <summary>Parses arguments.</summary>
+    /// <param name="words">The arguments.</param>
     /// <param name="options">The options that take a value.</param>
     /// <param name="switches">Those that take none.</param>
-    /// <param name="fault">What is wrong; null when nothing is.</param>
+    /// <param name="fault">The usage error; null if there is none.</param>
     public static Words Read(ReadOnlySpan<string> words, string[] options, string[] switches, out string? fault)
     {
         fault = null;

@@ -5,15 +5,21 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Retention;
 
-/// <summary>The one check that every compaction passes: how far it may go while others still need history.</summary>
+/// <summary>
+/// How far a compaction may go while subscriptions or other sites still need history. Every compaction passes this
+/// check.
+/// </summary>
 /// <param name="Floor">The oldest revision that stays readable.</param>
-/// <param name="By">The subscriptions that keep the floor below the one that was asked for.</param>
+/// <param name="By">The subscriptions that keep the floor below the requested one.</param>
 internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
 {
-    /// <summary>Lowers a floor to what is held. Each holder has a limit of age, and none holds on a low disk.</summary>
+    /// <summary>
+    /// Lowers a floor to the held history. Each subscription or site holds history only up to a maximum age, and none
+    /// does on a low disk.
+    /// </summary>
     /// <param name="rows">A view.</param>
     /// <param name="features">The features that hold history.</param>
-    /// <param name="floor">The floor that is asked for.</param>
+    /// <param name="floor">The requested floor.</param>
     /// <param name="now">The cluster's time.</param>
     /// <param name="isDiskLow">Whether a voter's disk is low.</param>
     /// <param name="siteBacklog">For how long other sites hold history; null where they do not.</param>
@@ -48,13 +54,13 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
             needed < floor ? Math.Clamp(FloorOf(rows, new RetentionPolicy(limit, null), now), needed, floor) : floor;
     }
 
-    /// <summary>The oldest revision that a policy keeps of what can be read, whoever needs more.</summary>
+    /// <summary>The oldest revision that a policy retains, ignoring held history.</summary>
     public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) => policy.FloorOf(
         rows.OldestRevision, rows.Position.Revision,
         revision => UnixTime.FromMicroseconds(ChangeTimes.Of(rows, revision)),
         now);
 
-    /// <summary>Whether this node's disk is low, or another voter has said that its own is.</summary>
+    /// <summary>Whether this node's disk is low, or another voter has reported a low disk.</summary>
     public static bool IsDiskLow(IClusterStatus cluster, Room? own) => own is { IsLow: true }
         || cluster.Status.Members.Any(static one => one is { Room.IsLow: true, Configured.Role: MemberRole.Voter });
 }

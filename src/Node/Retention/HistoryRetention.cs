@@ -8,32 +8,36 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Retention;
 
 /// <summary>
-/// Keeps the history of rows from growing for ever. The leader says from time to time from where on it stays, in the
-/// log, so that every node answers alike; each node then removes what is below by itself, a little at a time beside
-/// everything else.
+/// Keeps the history of rows from growing without bound. The leader periodically proposes a compaction, which sets the
+/// oldest readable revision (the floor) alike on every node. Each node then removes the older data by itself, in small
+/// background steps, and reclaims the disk space.
 /// </summary>
 public sealed partial class HistoryRetention : IAsyncDisposable
 {
-    /// <summary>How often the leader looks whether history has grown too old.</summary>
+    /// <summary>How often the leader checks whether history has grown too old.</summary>
     public static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long after room was given back to a disk that is low it is tried again, when more was removed.</summary>
+    /// <summary>The minimum pause between attempts to reclaim space on a low disk.</summary>
     public static readonly TimeSpan AgainWhenLow = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long after that it is tried again on one that is not.</summary>
+    /// <summary>The pause between attempts to reclaim space on a disk that is not low.</summary>
     public static readonly TimeSpan Again = TimeSpan.FromMinutes(1);
 
-    /// <summary>How often something is removed, when there is something.</summary>
+    /// <summary>The interval between sweep steps while there is something to remove.</summary>
     public static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How often it is seen whether there is something.</summary>
+    /// <summary>How often an idle node checks whether there is something to remove.</summary>
     public static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
 
-    /// <summary>On a disk that is low, so many times the rate: room matters more than the time of writes, most of which are refused.</summary>
+    /// <summary>
+    /// The sweep rate is multiplied by this on a low disk. Free space then matters more than the latency of writes,
+    /// most of which are rejected.
+    /// </summary>
     private const int HurryWhenLow = 10;
 
     /// <summary>
-    /// After a rewrite for the sake of lists the node rests so many times as long, which bounds what they cost.
+    /// After rewriting files to speed up lists, the node pauses this many times as long as that took, which bounds the
+    /// cost.
     /// </summary>
     private const int RestAfterTidying = 20;
 
@@ -58,16 +62,18 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private bool _toldTooLittle;
     private volatile bool _isSettling;
 
-    /// <summary>Begins.</summary>
+    /// <summary>Starts the background tasks.</summary>
     /// <param name="policy">How much history is kept.</param>
     /// <param name="holders">The features that hold history beyond the policy.</param>
-    /// <param name="rate">The most versions and changes removed in a second.</param>
-    /// <param name="consensus">The port to agreement.</param>
+    /// <param name="rate">The maximum number of versions and changes removed per second.</param>
+    /// <param name="consensus">The consensus layer.</param>
     /// <param name="store">The rows.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="logger">Where it says what it did.</param>
-    /// <param name="room">The room on the disk; null when that is not watched.</param>
-    /// <param name="budget">Lets the stores of the disk give room back in turn; null when this is the only one.</param>
+    /// <param name="logger">The logger.</param>
+    /// <param name="room">Reads the free disk space; null if that is not monitored.</param>
+    /// <param name="budget">
+    /// Makes the stores on the disk reclaim space one at a time; null if this is the only store.
+    /// </param>
     /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
     public HistoryRetention(
         RetentionPolicy policy,
@@ -97,7 +103,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
                 "store tidying", OnFailure.Restart, stop => RunAsync(Rest, TidyAsync, stop), _stopping.Token));
     }
 
-    /// <summary>Up to which floor everything was removed; -1 before the first time.</summary>
+    /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
     internal long Swept => Volatile.Read(ref _swept);
 
     /// <inheritdoc/>
@@ -108,7 +114,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    /// <summary>Does something again and again; it says each time how long it may rest.</summary>
+    /// <summary>Runs an action repeatedly. Each run returns the delay until the next.</summary>
     private async Task RunAsync(TimeSpan first, Func<ValueTask<TimeSpan>> act, CancellationToken end)
     {
         using var timer = new PeriodicTimer(first, _time);
@@ -121,7 +127,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // The node stops, or leads no more.
+            // The node is stopping, or no longer leads.
         }
         catch (StorageException failed)
         {
@@ -138,7 +144,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         using var limit = _time.CreateTimer(static source => ((CancellationTokenSource)source!).Cancel(), expiry, _timeLimit, Timeout.InfiniteTimeSpan);
-        // Refused or unknown: whoever leads then looks again.
+        // If the proposal is rejected or its outcome unknown, the next check on the leader tries again.
         if (await _consensus.ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(floor)), Durability.Quorum, expiry.Token) is Proposal.Done)
         {
             LogBound(_logger, floor);
@@ -180,7 +186,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             _isSettling = settled > 0 && !_store.IsSettled;
             if (settled > 0)
             {
-                _given = default; // There is something to be given back.
+                _given = default; // There is new space to reclaim.
                 return Step;
             }
 
@@ -201,7 +207,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         return Step;
     }
 
-    /// <summary>Rewrites files in which many rows were removed, unless more of them are about to be.</summary>
+    /// <summary>Rewrites files in which many rows were removed, unless more are about to be removed.</summary>
     private async ValueTask<TimeSpan> TidyAsync()
     {
         if (_isSettling)
@@ -216,12 +222,12 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, Rest.Ticks, Again.Ticks));
     }
 
-    /// <summary>Gives room back to the disk once everything is removed that can be.</summary>
+    /// <summary>Reclaims disk space, once everything that can be removed is removed.</summary>
     private async ValueTask GiveBackAsync(long revision, long floor)
     {
         if (_room is not { } room || _given == (revision, floor) || _time.GetElapsedTime(_givenAt) < _pause)
         {
-            return; // However much room there is: the disk need not be looked at.
+            return; // Regardless of the free space, so the disk need not be checked.
         }
 
         var isLow = room().IsLow;
@@ -240,7 +246,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         _givenAt = _time.GetTimestamp();
         _given = whole ? (revision, floor) : default;
-        // To look in vain costs reading what is there: ever less often, then.
+        // A failed attempt still costs reading the data, so back off.
         _pause = whole ? AgainWhenLow : Backoff.Next(_pause, Again);
         if (isLow && whole)
         {

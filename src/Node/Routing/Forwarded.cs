@@ -1,14 +1,14 @@
 namespace RaftCluster.Node.Routing;
 
-/// <summary>What became of a request that was sent to the leader.</summary>
+/// <summary>The outcome of forwarding a request to the leader.</summary>
 internal enum Forwarded
 {
-    /// <summary>The leader answered, and its answer went on to the client.</summary>
+    /// <summary>The leader responded, and its response was passed to the client.</summary>
     Answered,
 
-    /// <summary>Certainly nothing was done: it could not be sent, or was refused by a node that does not lead.</summary>
+    /// <summary>It was certainly not applied: it could not be sent, or a node that does not lead rejected it.</summary>
     NothingDone,
 
-    /// <summary>It was sent and no answer came.</summary>
+    /// <summary>It was sent and no response came.</summary>
     Unknown,
 }

@@ -7,8 +7,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Routing;
 
 /// <summary>
-/// Chooses who serves a table: the leader, or, where the definition says so, the copies themselves. As this node has applied the
-/// definitions; asked by each request, so what it knows is read again only when a definition was written. For any thread.
+/// Knows which tables have no leader, so that a request goes either to the leader or to the table's replicas. It
+/// reflects the definitions that this node has applied. Every request consults it, so it caches them until a definition
+/// is written. Thread-safe.
 /// </summary>
 internal sealed class TableRouter(IStateMachine store)
 {
@@ -18,34 +19,43 @@ internal sealed class TableRouter(IStateMachine store)
     /// <summary>The tables without a leader.</summary>
     public IReadOnlyCollection<Table> Leaderless => Newest().ByName.Values;
 
-    /// <summary>Those of them whose rows are on some of the members.</summary>
+    /// <summary>The placed tables, whose rows are each on some of the members.</summary>
     public IReadOnlyList<Table> Placed => Newest().Placed;
 
-    /// <summary>Those of them of which every voter has all rows.</summary>
+    /// <summary>The tables without a leader that every voter has in full.</summary>
     public IReadOnlyList<Table> OfVoters => Newest().OfVoters;
 
     /// <summary>Finds a table without a leader.</summary>
     /// <param name="name">Its name.</param>
-    /// <returns>Null when the leader serves it, or there is none, or only the leader can tell what has its name now.</returns>
+    /// <returns>
+    /// Null if the table has a leader, does not exist, or was dropped on another node, so that only the leader knows
+    /// what the name means now.
+    /// </returns>
     public Table? FindLeaderless(string name) =>
         Newest().ByName.GetValueOrDefault(name) is { } table && !_droppedElsewhere.Contains(table.Created) ? table : null;
 
-    /// <summary>Whether a table without a leader was dropped, as far as this node has applied what was decided.</summary>
-    /// <param name="created">The revision that made it.</param>
+    /// <summary>Whether this node has applied the drop of a table without a leader.</summary>
+    /// <param name="created">The revision that created the table.</param>
     public bool IsGone(long created) => Newest() is var known
         && created <= known.Revision
         && !known.ByRevision.ContainsKey(created)
         && (known.Version > 0 || !IsDefined(created));
 
-    /// <summary>Whether this node or another one has applied the drop of the table that a revision made.</summary>
+    /// <summary>Whether this node or another one has applied the drop of the table that a revision created.</summary>
     public bool IsDropped(long created) => _droppedElsewhere.Contains(created) || IsGone(created);
 
-    /// <summary>Notes that another node has applied a table's drop. A drop is final: a new table of that name has another revision.</summary>
-    /// <remarks>The notes of drops that this node has applied meanwhile go.</remarks>
+    /// <summary>
+    /// Records that another node has applied a table's drop. A drop is final, because a new table of that name has
+    /// another revision.
+    /// </summary>
+    /// <remarks>It also forgets the drops that this node has applied meanwhile.</remarks>
     public void NoteDropped(long created) =>
         ImmutableInterlocked.Update(ref _droppedElsewhere, all => all.Except(all.Where(IsGone)).Add(created));
 
-    /// <summary>The store shows its first such table a moment before it raises the version, and others believe a "gone" for good.</summary>
+    /// <summary>
+    /// Checks the rows directly. The first such table is visible a moment before the store raises the version, and
+    /// other nodes take "gone" as final.
+    /// </summary>
     private bool IsDefined(long created)
     {
         using var rows = store.Read();
@@ -60,12 +70,12 @@ internal sealed class TableRouter(IStateMachine store)
 
     private Known Read()
     {
-        // First: what is written after this is read again.
+        // Read the version first, so that a later write causes another read.
         var version = store.DefinitionsVersion;
         using var rows = store.Read();
         if (version == 0)
         {
-            // Of a node that has no such table the others' definitions are not even read.
+            // Version 0 means that there is no table without a leader, so skip reading the definitions.
             return _known = new Known(0, rows.Position.Revision, _known.ByName, _known.ByRevision);
         }
 

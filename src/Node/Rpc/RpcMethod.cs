@@ -3,13 +3,13 @@ namespace RaftCluster.Node.Rpc;
 /// <summary>A gRPC method, as far as metrics and traces need to know it.</summary>
 internal abstract class RpcMethod
 {
-    /// <summary>Its service and its name, as <c>KV/Range</c>.</summary>
+    /// <summary>Its service and its name, such as <c>KV/Range</c>.</summary>
     public string Name { get; set; } = "";
 
     /// <summary>Its number among the methods, from 1 on.</summary>
     public int Number { get; set; }
 
-    /// <summary>Whether it is about rows, and how: it counts as the node's load then.</summary>
+    /// <summary>Whether it reads or writes rows. Such calls count as the node's load.</summary>
     public bool IsOfRows => Name.StartsWith("KV/", StringComparison.Ordinal) && Name != "KV/Compact";
 
     /// <summary>Whether it writes rows.</summary>

@@ -5,12 +5,13 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Security;
 
 /// <summary>
-/// The tokens of <c>--admin-token-file</c>: who has one may do everything, whatever state the cluster is in. All nodes have the same
-/// file, for by its first token they know each other's requests. With two lines in it the old one goes on while the new one is handed out.
+/// The tokens of <c>--admin-token-file</c>, which may do everything, whatever state the cluster is in. All nodes have
+/// the same file, because they authenticate to each other with its first token. To rotate a token, list both the old
+/// and the new one for a while.
 /// </summary>
 internal sealed partial class AdminTokens
 {
-    /// <summary>A shorter one could be guessed.</summary>
+    /// <summary>The minimum length of a token. A shorter one could be guessed.</summary>
     public const int ShortestLength = 20;
 
     private readonly WatchedFiles<Set> _files;
@@ -20,8 +21,10 @@ internal sealed partial class AdminTokens
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="file">The file.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="log">Told when a later content can't be used. A token that it does not have is withdrawn even so.</param>
-    /// <exception cref="InvalidDataException">It holds something else.</exception>
+    /// <param name="log">
+    /// Gets a warning if the file later becomes invalid. Tokens that it no longer has are withdrawn even then.
+    /// </param>
+    /// <exception cref="InvalidDataException">The file's content is invalid.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
     public static AdminTokens Open(string file, TimeProvider time, ILogger log)
@@ -39,10 +42,13 @@ internal sealed partial class AdminTokens
         return new AdminTokens(files);
     }
 
-    /// <summary>What this node shows to the others.</summary>
+    /// <summary>The token that this node presents to other nodes.</summary>
     public string Own => _files.Current.First;
 
-    /// <summary>Whether a token is one of them. How long that takes says nothing of how much of it is right.</summary>
+    /// <summary>
+    /// Whether a token is in the file. The comparison takes constant time, so it does not reveal how much of a token is
+    /// right.
+    /// </summary>
     public bool Has(string token)
     {
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes(token));
@@ -66,7 +72,10 @@ internal sealed partial class AdminTokens
     {
         public static Set None { get; } = new("withdrawn", []);
 
-        /// <summary>A wrong line fails a start. Later it is skipped, so that the other lines' changes take effect.</summary>
+        /// <summary>
+        /// Parses the file. An invalid line is an error at startup. Later it is skipped, so that changes to the other
+        /// lines take effect.
+        /// </summary>
         public static Set Read(string file, byte[] content, bool isFirst, ILogger log)
         {
             var text = TextFile.Decode(content);
@@ -79,7 +88,7 @@ internal sealed partial class AdminTokens
                     continue;
                 }
 
-                // Never what it is: the message goes to a log.
+                // Never include the line's content, because the message is logged.
                 var wrong = $"{file} holds no token in line {number}: {ShortestLength} characters or more of ASCII are "
                     + "expected, without spaces. A comment begins with #";
                 if (isFirst)
@@ -97,7 +106,7 @@ internal sealed partial class AdminTokens
                     + NameComment(text));
         }
 
-        /// <summary>Names the line that its writer may have meant as a token.</summary>
+        /// <summary>Describes the comment line that was most likely meant as a token, for the error message.</summary>
         private static string NameComment(string text)
         {
             var lines = text.ReplaceLineEndings("\n").Split('\n');

@@ -3,31 +3,33 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Security;
 
-/// <summary>Who will not take this node's certificate, and why.</summary>
+/// <summary>Finds the reasons for which other nodes or clients would reject this node's certificate.</summary>
 internal static class CertificateDoubts
 {
-    /// <summary>A kind of reason: a new certificate may have those that the one before had.</summary>
+    /// <summary>
+    /// A kind of problem. A replacement certificate may have only the kinds that the previous one had.
+    /// </summary>
     public enum Reason
     {
         /// <summary>Its file, or that of the CAs, has certificates that can't be read.</summary>
         Unreadable,
 
-        /// <summary>It does not hold yet, or any more.</summary>
+        /// <summary>It is not valid yet, or has expired.</summary>
         Time,
 
-        /// <summary>It is of no CA by which nodes know each other.</summary>
+        /// <summary>It is not signed by one of the nodes' CAs.</summary>
         Authority,
 
         /// <summary>It names neither the node nor an address of it.</summary>
         Node,
 
-        /// <summary>It does not name the address that clients come to.</summary>
+        /// <summary>It does not name the address that clients connect to.</summary>
         Address,
     }
 
-    /// <summary>All of them.</summary>
+    /// <summary>Finds all problems of a certificate.</summary>
     /// <param name="set">The certificate, with the CAs.</param>
-    /// <param name="self">What the node is called, and where it is; null while that is not known.</param>
+    /// <param name="self">The node's id and addresses; null while they are not known.</param>
     public static List<(Reason Reason, string Text)> Of(CertificateSet set, Member? self)
     {
         var (own, found) = (set.Own, new List<(Reason, string)>());

@@ -7,11 +7,15 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Security;
 
 /// <summary>A node's certificate with its key, and the CAs that it trusts.</summary>
-/// <param name="Own">The certificate.</param>
-/// <param name="Context">It, its key and those between it and its CA, as connections need them.</param>
+/// <param name="Own">The node's certificate.</param>
+/// <param name="Context">
+/// The certificate with its key and intermediate certificates, as TLS connections need them.
+/// </param>
 /// <param name="Authorities">The CAs.</param>
-/// <param name="Name">What every node's certificate must name beside the node; null for nothing.</param>
-/// <param name="Unreadable">The certificates of the files that can't be read.</param>
+/// <param name="Name">
+/// A DNS name that every node's certificate must have in addition to the node's own; null for none.
+/// </param>
+/// <param name="Unreadable">Descriptions of the certificates in the files that can't be parsed.</param>
 internal sealed record CertificateSet(
     X509Certificate2 Own,
     SslStreamCertificateContext Context,
@@ -19,10 +23,10 @@ internal sealed record CertificateSet(
     string? Name,
     ImmutableArray<string> Unreadable)
 {
-    /// <summary>Makes it of what is in the files.</summary>
-    /// <param name="files">Their names.</param>
+    /// <summary>Parses the contents of the files.</summary>
+    /// <param name="files">The paths of the files.</param>
     /// <param name="contents">Certificate, key and CAs.</param>
-    /// <exception cref="InvalidDataException">A file holds something else; it is named.</exception>
+    /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
     public static CertificateSet Read(TlsOptions files, byte[][] contents)
     {
         var (shown, authorities) = (PemFile.Read(contents[0]), PemFile.Read(contents[2]));
@@ -35,7 +39,7 @@ internal sealed record CertificateSet(
 
         if (OperatingSystem.IsWindows())
         {
-            // Windows takes no key for a connection that lives in this process's memory alone.
+            // Windows can't use a key for TLS that exists only in this process's memory.
             own = X509CertificateLoader.LoadPkcs12(own.Export(X509ContentType.Pkcs12), null);
         }
 
@@ -50,10 +54,12 @@ internal sealed record CertificateSet(
             ]);
     }
 
-    /// <summary>Why a certificate is not of a node's CA, or does not hold now.</summary>
-    /// <param name="shown">The certificate that another end shows; null for none.</param>
-    /// <param name="sent">With those that it sent along.</param>
-    /// <returns>Null when it is, and does.</returns>
+    /// <summary>
+    /// Checks that a peer's certificate is valid now, is signed by one of the nodes' CAs, and has the required name.
+    /// </summary>
+    /// <param name="shown">The certificate that the peer presented; null for none.</param>
+    /// <param name="sent">The chain that the peer sent with it.</param>
+    /// <returns>Why it is not trusted; null if it is.</returns>
     public string? Distrust(X509Certificate? shown, X509Chain? sent) =>
         shown is not X509Certificate2 certificate ? "it shows no certificate"
         : StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status
@@ -61,17 +67,17 @@ internal sealed record CertificateSet(
         : Name is null || certificate.MatchesHostname(Name, allowCommonName: false) ? null
         : $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
 
-    /// <summary>What is wrong with a certificate by these CAs; nothing when it is to be trusted.</summary>
+    /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
     /// <param name="certificate">The certificate.</param>
-    /// <param name="between">Those between it and its CA.</param>
+    /// <param name="between">The intermediate certificates.</param>
     public X509ChainStatus[] StatusOf(X509Certificate2 certificate, X509Certificate2Collection? between) =>
         StatusOf(certificate, Authorities, [.. between ?? []]);
 
-    /// <summary>What is wrong with a certificate by some CAs; nothing when it is to be trusted.</summary>
+    /// <summary>The errors of a certificate's chain to the given CAs; empty if it is trusted.</summary>
     /// <param name="certificate">The certificate.</param>
     /// <param name="authorities">The CAs.</param>
-    /// <param name="between">Those between it and its CA.</param>
-    /// <param name="use">What it must be good for, unless it says nothing of that; null for anything.</param>
+    /// <param name="between">The intermediate certificates.</param>
+    /// <param name="use">The extended key usage that it must have, if it lists any; null for any usage.</param>
     public static X509ChainStatus[] StatusOf(
         X509Certificate2 certificate, X509Certificate2Collection authorities, X509Certificate2[] between, Oid? use = null)
     {
@@ -84,7 +90,7 @@ internal sealed record CertificateSet(
             _ = chain.ChainPolicy.ApplicationPolicy.Add(use);
         }
 
-        // A key that was stolen is shut out by another CA: docs/operate/security.md.
+        // There is no revocation. A stolen key is excluded by replacing the CA: docs/operate/security.md.
         chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
         chain.ChainPolicy.DisableCertificateDownloads = true;
         return chain.Build(certificate) ? [] : chain.ChainStatus;

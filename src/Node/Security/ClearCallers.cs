@@ -4,18 +4,21 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftCluster.Node.Security;
 
-/// <summary>Logs who still speaks in clear, so that it can be seen when nobody does.</summary>
+/// <summary>
+/// Logs the addresses that still connect without TLS under <c>--tls-optional</c>, so that an operator can see when none
+/// is left.
+/// </summary>
 internal sealed partial class ClearCallers(TimeProvider time, ILogger log)
 {
-    /// <summary>Each address is told so often at most for each port.</summary>
+    /// <summary>The minimum interval between log lines for the same address and port.</summary>
     internal static readonly TimeSpan Between = TimeSpan.FromMinutes(10);
 
-    /// <summary>Beyond so many nobody reads on.</summary>
+    /// <summary>The maximum number of address and port pairs that are logged.</summary>
     private const int Most = 1000;
 
     private readonly ConcurrentDictionary<(IPAddress Of, int? At), long> _told = new();
 
-    /// <summary>Somebody connected.</summary>
+    /// <summary>Records a plaintext connection.</summary>
     public void Add(ConnectionContext connection)
     {
         if (connection.RemoteEndPoint is not IPEndPoint { Address: var address })
@@ -25,9 +28,10 @@ internal sealed partial class ClearCallers(TimeProvider time, ILogger log)
 
         var now = time.GetTimestamp();
         var place = (address, (connection.LocalEndPoint as IPEndPoint)?.Port);
-        if (_told.TryGetValue(place, out var at)
+        var isDue = _told.TryGetValue(place, out var at)
             ? time.GetElapsedTime(at, now) >= Between && _told.TryUpdate(place, now, at)
-            : _told.Count < Most && _told.TryAdd(place, now))
+            : _told.Count < Most && _told.TryAdd(place, now);
+        if (isDue)
         {
             LogClear(log, address, place.Port);
         }

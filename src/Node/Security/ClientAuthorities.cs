@@ -5,12 +5,15 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Security;
 
-/// <summary>What a connection's certificate says of its client.</summary>
-/// <param name="Name">Its common name, if it is to be trusted; otherwise null.</param>
-/// <param name="Doubt">Why it is not to be trusted; null when it is.</param>
+/// <summary>The result of validating a client's certificate.</summary>
+/// <param name="Name">Its common name if it is trusted; otherwise null.</param>
+/// <param name="Doubt">Why it is not trusted; null if it is.</param>
 internal sealed record ClientIdentity(string? Name, string? Doubt);
 
-/// <summary>The CAs that sign clients' certificates. A client is who the common name of its certificate says.</summary>
+/// <summary>
+/// Authenticates clients by their certificates, against the CAs of <c>--tls-client-ca</c>. A client's identity is the
+/// common name of its certificate.
+/// </summary>
 internal sealed class ClientAuthorities
 {
     private const string CommonName = "2.5.4.3";
@@ -22,10 +25,10 @@ internal sealed class ClientAuthorities
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="file">The file.</param>
-    /// <param name="isRequired">Whether a client without such a certificate is not listened to.</param>
+    /// <param name="isRequired">Whether a client without such a certificate is rejected at the handshake.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="log">Told when what it holds can't be used.</param>
-    /// <exception cref="InvalidDataException">It holds something else.</exception>
+    /// <param name="log">Gets a warning if the file later becomes unusable.</param>
+    /// <exception cref="InvalidDataException">The file's content is invalid.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
     public ClientAuthorities(string file, bool isRequired, TimeProvider time, ILogger log)
@@ -35,12 +38,15 @@ internal sealed class ClientAuthorities
             [file], contents => CertificateSet.Certificates(file, PemFile.Read(contents[0])), time, log);
     }
 
-    /// <summary>Whether a client without such a certificate is not listened to.</summary>
+    /// <summary>Whether a client without such a certificate is rejected at the handshake.</summary>
     public bool IsRequired { get; }
 
-    /// <summary>Who shows a certificate. When the CAs are replaced, this changes for open connections, too.</summary>
+    /// <summary>
+    /// Identifies the client that presented a certificate. When the CAs are replaced, the result changes for open
+    /// connections too.
+    /// </summary>
     /// <param name="shown">The certificate.</param>
-    /// <param name="sent">With what came along at the handshake; null later.</param>
+    /// <param name="sent">The chain that was sent at the handshake; null in later calls.</param>
     public ClientIdentity Identify(X509Certificate2 shown, X509Chain? sent = null)
     {
         var authorities = _files.Current;
@@ -49,13 +55,21 @@ internal sealed class ClientAuthorities
             return known.Identity;
         }
 
-        // The handshake's certificates end with it.
+        // Copy the intermediate certificates, because the handshake's own do not outlive it.
         var between = known?.Between ?? [.. (sent?.ChainPolicy.ExtraStore ?? []).Select(one => X509CertificateLoader.LoadCertificate(one.RawData))];
         var status = CertificateSet.StatusOf(shown, authorities, between, _clientAuthentication);
-        var identity = status.Length > 0
-            ? new ClientIdentity(null, $"the certificate of {shown.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}")
-            : NameOf(shown) is { } name ? new ClientIdentity(name, null)
-            : new ClientIdentity(null, $"the certificate of {shown.Subject} has no common name");
+        ClientIdentity identity;
+        if (status.Length > 0)
+        {
+            identity = new ClientIdentity(null, $"the certificate of {shown.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}");
+        }
+        else
+        {
+            identity = NameOf(shown) is { } name
+                ? new ClientIdentity(name, null)
+                : new ClientIdentity(null, $"the certificate of {shown.Subject} has no common name");
+        }
+
         _known.AddOrUpdate(shown, new Known(authorities, between, identity));
         return identity;
     }

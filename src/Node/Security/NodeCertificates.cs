@@ -7,8 +7,9 @@ using RaftCluster.Node.Faults;
 namespace RaftCluster.Node.Security;
 
 /// <summary>
-/// This node's certificate, and the CAs by which it knows the other nodes. A node is whoever shows a certificate of such a CA
-/// that names it: by its id, or by the host of one of its addresses.
+/// Provides the TLS settings of a node's ports and outgoing connections, from its certificate and the nodes' CAs. A
+/// peer counts as a node if it presents a certificate from such a CA that names that node: by its id, or by the host of
+/// one of its addresses.
 /// </summary>
 internal sealed partial class NodeCertificates : IPeerProtection
 {
@@ -28,43 +29,52 @@ internal sealed partial class NodeCertificates : IPeerProtection
     }
 
     /// <summary>Reads the files, and reads them again when they change.</summary>
-    /// <param name="options">Where they are.</param>
+    /// <param name="options">The paths of the files.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="log">Told when what they hold can't be used: what was there before is used on then.</param>
-    /// <exception cref="InvalidDataException">A file holds something else; it is named.</exception>
+    /// <param name="log">
+    /// Gets a warning if the files later become unusable. The previous certificates then stay in use.
+    /// </param>
+    /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
     /// <exception cref="IOException">A file can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">A file may not be read.</exception>
     public static NodeCertificates Open(TlsOptions options, TimeProvider time, ILogger log) => new(options, time, log);
 
-    /// <summary>Tells whose certificate it is to be, once that is known: from then on one that names somebody else is not taken.</summary>
+    /// <summary>
+    /// Sets this node's id and addresses, once they are known. From then on a replacement certificate that names
+    /// another node is rejected.
+    /// </summary>
     public void BeOf(Member self)
     {
         _self = self;
         Warn(reason => reason is CertificateDoubts.Reason.Node or CertificateDoubts.Reason.Address);
     }
 
-    /// <summary>This node's certificate, as it is shown now.</summary>
+    /// <summary>The certificate that this node presents now.</summary>
     public X509Certificate2 Own => _files.Current.Own;
 
-    /// <summary>Whether others may speak in clear for now.</summary>
+    /// <summary>Whether plaintext connections are accepted too.</summary>
     public bool IsOptional => _clear is not null;
 
-    /// <summary>By whom clients' certificates are signed; null when clients show none.</summary>
+    /// <summary>The CAs of clients' certificates; null if clients present none.</summary>
     public ClientAuthorities? Clients { get; }
 
-    /// <summary>What the port for clients speaks. They are asked for a certificate if there are CAs for such.</summary>
+    /// <summary>
+    /// The TLS settings of the HTTP port. Clients are asked for a certificate if CAs for them are configured.
+    /// </summary>
     public PortProtection ForClients => new(
         () => Clients is null ? new() { ServerCertificateContext = _files.Current.Context } : new()
         {
             ServerCertificateContext = _files.Current.Context,
             ClientCertificateRequired = true,
             RemoteCertificateValidationCallback = (_, shown, chain, _) => Takes(Clients, shown as X509Certificate2, chain),
-            // A session that goes on brings no chain along.
+            // A resumed session has no certificate chain.
             AllowTlsResume = false,
         },
         _clear);
 
-    /// <summary>What the port for other nodes speaks: what they show must be of a CA of the nodes.</summary>
+    /// <summary>
+    /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs.
+    /// </summary>
     public PortProtection ForPeers => new(
         () => new()
         {
@@ -74,8 +84,10 @@ internal sealed partial class NodeCertificates : IPeerProtection
         },
         _clear);
 
-    /// <summary>How other nodes' HTTP API is spoken to.</summary>
-    /// <param name="known">The members that this node knows; none when it knows none yet: then a host must be named as it was asked for.</param>
+    /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
+    /// <param name="known">
+    /// The members that this node knows. If there are none yet, the certificate must name the requested host.
+    /// </param>
     public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) => new()
     {
         RemoteCertificateValidationCallback = (asked, shown, chain, _) => _files.Current.Distrust(shown, chain) is null
@@ -84,7 +96,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
         LocalCertificateSelectionCallback = Show,
     };
 
-    /// <summary>How this node's own process is spoken to over loopback, which no certificate needs to name.</summary>
+    /// <summary>The TLS settings for calling this node over loopback, which its certificate need not name.</summary>
     public SslClientAuthenticationOptions ToItself() => new()
     {
         RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Distrust(shown, chain) is null,
@@ -133,12 +145,12 @@ internal sealed partial class NodeCertificates : IPeerProtection
             + (known is null ? "" : $" or {known.Url.Host}"),
     };
 
-    /// <summary>Shows this node's certificate to nodes that listen to nobody without one.</summary>
+    /// <summary>Selects this node's certificate as the client certificate, for nodes that require one.</summary>
     private X509Certificate2 Show(object asked, string host, X509CertificateCollection own, X509Certificate? remote, string[] issuers) => _files.Current.Own;
 
     /// <summary>
-    /// Whether a client is listened to. Where it needs no certificate, a wrong one is told in the answer, which says more than a
-    /// connection that fails. The other nodes are clients, too.
+    /// Whether a client's handshake is accepted. If certificates are not required, a bad one is reported in the
+    /// response, which says more than a failed connection. Other nodes are clients too.
     /// </summary>
     private bool Takes(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
     {
@@ -154,12 +166,15 @@ internal sealed partial class NodeCertificates : IPeerProtection
             return shown is not null;
         }
 
-        // Nodes send nothing along here, and what is between their CA and them is mostly the same for all.
+        // Nodes send no intermediates here, so try this node's own, which are usually the same.
         return CertificateSet.StatusOf(shown, set.Authorities, [.. set.Context.IntermediateCertificates]).Length == 0
             && (set.Name is null || Names(shown, set.Name));
     }
 
-    /// <summary>Logs a doubt, but once while it is the same: who is doubted tries again and again.</summary>
+    /// <summary>
+    /// Logs a validation error and returns it. A repeat of the last one is not logged, because a rejected peer keeps
+    /// retrying.
+    /// </summary>
     private string? Tell(string who, string? doubt)
     {
         if (doubt is not null && Interlocked.Exchange(ref _lastDoubt, doubt) != doubt)
@@ -181,7 +196,10 @@ internal sealed partial class NodeCertificates : IPeerProtection
         }
     }
 
-    /// <summary>A certificate that others would refuse takes no place of one that they take. Where that one had the same fault, it is as it was.</summary>
+    /// <summary>
+    /// Why a replacement certificate is rejected: it has a kind of problem that the current one does not have. Null if
+    /// it may be used.
+    /// </summary>
     private string? Worse(CertificateSet now, CertificateSet next)
     {
         var had = CertificateDoubts.Of(now, _self).Select(doubt => doubt.Reason).ToHashSet();

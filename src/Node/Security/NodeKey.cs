@@ -4,14 +4,18 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Security;
 
-/// <summary>Finds the certificate of a file that a key belongs to, or tells what the file of the key holds instead of one.</summary>
+/// <summary>Pairs the node's private key with its certificate, or explains what is wrong with the key file.</summary>
 internal static class NodeKey
 {
-    /// <summary>Takes the key's own certificate out of a file's, wherever it stands there.</summary>
-    /// <param name="files">Their names.</param>
-    /// <param name="certificates">What is in the file of the certificate; those between it and its CA stay.</param>
-    /// <param name="content">What is in the file of the key.</param>
-    /// <exception cref="InvalidDataException">That is no key, or another certificate's.</exception>
+    /// <summary>
+    /// Finds the key's certificate at any position in a collection, removes it, and returns it with the key attached.
+    /// </summary>
+    /// <param name="files">The paths of the files.</param>
+    /// <param name="certificates">The certificates of the certificate file. The intermediate ones remain in it.</param>
+    /// <param name="content">The content of the key file.</param>
+    /// <exception cref="InvalidDataException">
+    /// The file has no usable key, or the key of another certificate.
+    /// </exception>
     public static X509Certificate2 Join(TlsOptions files, X509Certificate2Collection certificates, byte[] content)
     {
         var key = PemFile.TextOf(content);
@@ -25,7 +29,7 @@ internal static class NodeKey
             }
             catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
             {
-                // Another one's, or no key at all: what the file holds tells.
+                // The key is for another certificate, or invalid. If none matches, the error below says which.
             }
         }
 
@@ -55,7 +59,7 @@ internal static class NodeKey
             }
             catch (Exception other) when (other is CryptographicException or ArgumentException)
             {
-                // Of another kind, or none.
+                // The key is of another algorithm, or invalid.
             }
         }
 

@@ -4,12 +4,14 @@ using RaftCluster.Node.Faults;
 
 namespace RaftCluster.Node.Security;
 
-/// <summary>By what a node is known and knows others, as its options say: certificates, tokens, both or neither.</summary>
-/// <param name="Certificates">What both ports speak TLS with; null for clear text.</param>
+/// <summary>
+/// The credentials with which a node authenticates itself and others: certificates, tokens, both or neither.
+/// </summary>
+/// <param name="Certificates">The certificates for TLS on both ports; null for plaintext.</param>
 /// <param name="Admins">The tokens that may do everything; null when clients need none.</param>
 internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens? Admins)
 {
-    /// <summary>Neither.</summary>
+    /// <summary>No certificates and no tokens.</summary>
     public static NodeSecurity None { get; } = new(null, null);
 
     /// <summary>Reads the files that the options name.</summary>
@@ -30,20 +32,23 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
         }
     }
 
-    /// <summary>Where a node's API is: members that were not told yet still have the other scheme in their list.</summary>
+    /// <summary>
+    /// The URL at which to call a node's API. It corrects the scheme, because the membership may still have the one
+    /// from before a change of TLS.
+    /// </summary>
     public Uri AddressOf(Uri known)
     {
         if (Certificates is { IsOptional: true })
         {
-            return known; // Some speak one, some the other, and their addresses say which.
+            return known; // Members differ during the change, and each one's URL has its scheme.
         }
 
         var scheme = Certificates is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
         return known.Scheme == scheme ? known : new UriBuilder(known) { Scheme = scheme }.Uri;
     }
 
-    /// <summary>Has a handler know the other nodes by their certificates.</summary>
-    /// <param name="handler">What connects to them.</param>
+    /// <summary>Configures a handler to authenticate other nodes by their certificates.</summary>
+    /// <param name="handler">The handler that connects to them.</param>
     /// <param name="known">The members that this node knows.</param>
     public SocketsHttpHandler Secure(SocketsHttpHandler handler, Func<IEnumerable<Member>> known)
     {
@@ -55,11 +60,14 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
         return handler;
     }
 
-    /// <summary>Whether a request was sent on by another node: everybody can say so, but nodes show the nodes' token besides.</summary>
+    /// <summary>
+    /// Whether a request was really forwarded by another node. Anybody can claim that, but nodes also present the
+    /// nodes' token.
+    /// </summary>
     public bool IsOfNode(HttpRequest request) => Admins is null
         || (AuthenticationHeaderValue.TryParse(request.Headers.ProxyAuthorization.ToString(), out var shown) && Admins.Has(shown.Parameter ?? ""));
 
-    /// <summary>Shows another node that this node sends on what somebody else asks.</summary>
+    /// <summary>Adds the nodes' token to a request that this node forwards for a client.</summary>
     public void Vouch(HttpRequestMessage request)
     {
         if (Admins is not null)
@@ -68,7 +76,7 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
         }
     }
 
-    /// <summary>Shows another node that a request is this node's own.</summary>
+    /// <summary>Adds the nodes' token to a request that this node makes for itself.</summary>
     public void Authorize(HttpRequestMessage request)
     {
         if (Admins is not null)

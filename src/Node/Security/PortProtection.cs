@@ -2,7 +2,9 @@ using System.Net.Security;
 
 namespace RaftCluster.Node.Security;
 
-/// <summary>What a port speaks that is not in clear.</summary>
-/// <param name="Tls">What is shown to a connection, and asked of it.</param>
-/// <param name="Clear">Told of each connection in clear, which is taken too then; null when none is.</param>
+/// <summary>The TLS settings of a port.</summary>
+/// <param name="Tls">
+/// Creates the options for each handshake: the certificate to present, and what to require of the client.
+/// </param>
+/// <param name="Clear">Records plaintext connections, which are then accepted too; null if they are not.</param>
 internal sealed record PortProtection(Func<SslServerAuthenticationOptions> Tls, ClearCallers? Clear);

@@ -4,15 +4,15 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Security;
 
 /// <summary>
-/// Something that is made of a few small files, and made anew when they change: certificates and tokens are replaced while a node
-/// runs. They are looked at when it is asked for, at most every few seconds. For any thread.
+/// A value that is parsed from a few small files and reloaded when they change, so that certificates and tokens can be
+/// replaced while a node runs. The files are polled when the value is read, at most every few seconds. Thread-safe.
 /// </summary>
 internal sealed partial class WatchedFiles<T>
     where T : class
 {
     private static readonly TimeSpan _between = TimeSpan.FromSeconds(5);
 
-    // The files may have been caught in the middle of their replacement.
+    // Poll faster in fallback, because the files may have been read in the middle of their replacement.
     private static readonly TimeSpan _betweenInFallback = TimeSpan.FromMilliseconds(100);
 
     private readonly string[] _files;
@@ -27,13 +27,15 @@ internal sealed partial class WatchedFiles<T>
     private long _lookedAt;
     private string? _lastReason;
 
-    /// <summary>Reads them.</summary>
+    /// <summary>Reads the files.</summary>
     /// <param name="files">The files.</param>
-    /// <param name="read">Makes it of their contents, or throws an <see cref="InvalidDataException"/> that names the file.</param>
+    /// <param name="read">
+    /// Parses their contents, or throws an <see cref="InvalidDataException"/> that names the file.
+    /// </param>
     /// <param name="time">The clock.</param>
-    /// <param name="log">Told when a change can't be used.</param>
-    /// <param name="refuse">Says why what is there now must not be replaced by what was read anew; null when it may.</param>
-    /// <exception cref="InvalidDataException">A file holds something else.</exception>
+    /// <param name="log">Gets a warning if a change can't be used.</param>
+    /// <param name="refuse">Returns why the current value must not be replaced by a new one; null if it may.</param>
+    /// <exception cref="InvalidDataException">A file's content is invalid.</exception>
     /// <exception cref="IOException">A file can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">A file may not be read.</exception>
     public WatchedFiles(string[] files, Func<byte[][], T> read, TimeProvider time, ILogger log, Func<T, T, string?>? refuse = null)
@@ -45,12 +47,12 @@ internal sealed partial class WatchedFiles<T>
     }
 
     /// <summary>
-    /// Makes what stands in while the files are gone, forbidden or malformed, and is told why. Without it, what they
-    /// held before stays in use.
+    /// Creates a substitute value, given the reason, while the files are missing, forbidden or malformed. Without it,
+    /// the previous value stays in use.
     /// </summary>
     public Func<string, T>? Fallback { get; init; }
 
-    /// <summary>What the files hold, unless that can't be used.</summary>
+    /// <summary>The current value. If the files can't be used, it is the previous value or the fallback.</summary>
     public T Current
     {
         get
@@ -106,7 +108,7 @@ internal sealed partial class WatchedFiles<T>
         {
             if (unusable is not InvalidDataException)
             {
-                // The same contents count as new when they are back.
+                // Store a dummy, so that the same contents count as new when the files are back.
                 _contents = [.. _files.Select(static _ => new byte[] { byte.MaxValue })];
             }
 
@@ -117,16 +119,21 @@ internal sealed partial class WatchedFiles<T>
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            // Half of them may be replaced yet: the next look finds the rest.
+            // Perhaps only some of the files are replaced so far. The next poll finds the rest.
             Keep(OneLine.Of(unusable));
         }
     }
 
-    /// <summary>Other failures, such as too many open files, are the machine's, and a client could cause them.</summary>
+    /// <summary>
+    /// Whether a failure is caused by the files themselves. Others, such as too many open files, must not trigger the
+    /// fallback, because a client could cause them.
+    /// </summary>
     private static bool IsOfTheFiles(Exception failure) => failure
         is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException or InvalidDataException;
 
-    /// <summary>Says once why: the files are looked at again and again.</summary>
+    /// <summary>
+    /// Logs why the previous value stays in use, once per reason, because the files are polled repeatedly.
+    /// </summary>
     private void Keep(string reason)
     {
         if (_lastReason != reason)

@@ -6,10 +6,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Gathers changes of another site into parts of a bounded size, an entry each. The rows that they replace count too:
-/// a page of tombstones is short, and may remove gigabytes.
+/// Splits the changes from another site into chunks of a bounded size, each of which is applied as one log entry. The
+/// rows that they replace count toward the size, because a short page of tombstones may remove gigabytes.
 /// </summary>
-/// <param name="mostBytes">A part ends at the first <see cref="MayCut"/> beyond this size.</param>
+/// <param name="mostBytes">A chunk ends at the first <see cref="MayCut"/> beyond this size.</param>
 internal sealed class ChangeParts(long mostBytes)
 {
     private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _full = new();
@@ -19,7 +19,7 @@ internal sealed class ChangeParts(long mostBytes)
     private long _weight;
     private StagedParts _staged;
 
-    /// <summary>The changes behind the full parts, without those that are staged.</summary>
+    /// <summary>The changes after the full chunks, except for those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _open.WrittenMemory;
 
     /// <summary>How many bytes of changes it holds.</summary>
@@ -36,7 +36,7 @@ internal sealed class ChangeParts(long mostBytes)
         Add(change);
         var replaced = isSmall ? 0 : rows.Get(change.Table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
         _bytes += replaced;
-        // A removed row only moves into the history, but a merge may write it anew.
+        // A removed row only moves into the history, but a merge may write it again.
         _weight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
     }
 
@@ -48,7 +48,7 @@ internal sealed class ChangeParts(long mostBytes)
         _weight += change.Record.Length;
     }
 
-    /// <summary>Ends the part if it is full.</summary>
+    /// <summary>Ends the current chunk if it is full.</summary>
     public void MayCut()
     {
         if (_bytes >= mostBytes)
@@ -57,7 +57,7 @@ internal sealed class ChangeParts(long mostBytes)
         }
     }
 
-    /// <summary>Ends the part, unless it is empty.</summary>
+    /// <summary>Ends the current chunk, unless it is empty.</summary>
     public void Cut()
     {
         if (_open.WrittenCount > 0)
@@ -68,7 +68,8 @@ internal sealed class ChangeParts(long mostBytes)
     }
 
     /// <summary>
-    /// Applies the full parts. The link's position stays, since a change that comes again does nothing.
+    /// Applies the full chunks. The link's position does not advance, which is safe because applying a change twice has
+    /// no effect.
     /// </summary>
     /// <returns>The site's row with its new revision.</returns>
     public async Task<SiteRow> ApplyFullAsync(
@@ -83,7 +84,7 @@ internal sealed class ChangeParts(long mostBytes)
         return site;
     }
 
-    /// <summary>Applies the full parts, and moves most of a long open one from memory into the store.</summary>
+    /// <summary>Frees memory: applies the full chunks, and stages most of a long unfinished one in the store.</summary>
     /// <returns>The site's row with its new revision.</returns>
     public async Task<SiteRow> MakeRoomAsync(
         LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
@@ -100,7 +101,9 @@ internal sealed class ChangeParts(long mostBytes)
         return site;
     }
 
-    /// <summary>Applies the last part, behind <see cref="ApplyFullAsync"/>, with the site's row.</summary>
+    /// <summary>
+    /// Applies the last chunk together with the site's row. Call it after <see cref="ApplyFullAsync"/>.
+    /// </summary>
     public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
         local.ApplyAsync(site, _staged with { Weight = _weight }, Rest, tables, stop);
 }

@@ -4,19 +4,22 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Follows why another site no longer tells of a table: it has left, or this site was taken out. To mistake one for the
-/// other would put a wrong site out, so a definition changes only for what the site states.
+/// Handles a shared table that another site no longer advertises. Either that site has left the table, or this site was
+/// removed from it. Confusing the two would remove the wrong site, so a definition changes only on what the other site
+/// states explicitly.
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
 {
-    /// <summary>Stops following the tables that a head lacks, and changes their definitions as it says.</summary>
+    /// <summary>
+    /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
+    /// </summary>
     /// <returns>Whether the site's row was written.</returns>
     public async Task<bool> FollowAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
     {
         if (head.Site.Id != site.Id || head.Revision < site.Position)
         {
-            // A site that went back in time says nothing of what it has forgotten.
+            // A site that was restored or rolled back can't report on what it has forgotten.
             return false;
         }
 
@@ -32,7 +35,10 @@ internal sealed class Departures(LocalSite local)
                 var after = Decide(
                     table.Definition, own.Name, site.Name, copy.There, head, AreOthersSilent(table, own, site));
                 isOpen = after is null;
-                _ = after is null ? null : await local.DefineAsync(table.Name, table, WithRules(table, after), stop);
+                if (after is not null)
+                {
+                    _ = await local.DefineAsync(table.Name, table, WithRules(table, after), stop);
+                }
             }
 
             copied = isOpen
@@ -49,8 +55,8 @@ internal sealed class Departures(LocalSite local)
         return true;
     }
 
-    /// <summary>The value of <see cref="PageHead.Left"/> for a site.</summary>
-    /// <param name="site">The site that asks.</param>
+    /// <summary>Computes <see cref="PageHead.Left"/> for a site.</summary>
+    /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>
     public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
     {
@@ -59,7 +65,9 @@ internal sealed class Departures(LocalSite local)
         return left.IsEmpty ? null : left;
     }
 
-    /// <summary>Says that a table does not come from a site, which has not said why; null when there is none.</summary>
+    /// <summary>
+    /// The error for a table that a site has stopped sending without a reason; null if there is none.
+    /// </summary>
     public static LinkFault? FindSilence(SiteRow site, PageHead head) =>
         site.Copied.FirstOrDefault(
             copy => copy.Silent != 0 && head.Tables.All(told => told.Name != copy.Table)) is { Table: var table }
@@ -71,21 +79,21 @@ internal sealed class Departures(LocalSite local)
             : null;
 
     /// <summary>
-    /// The definition after a site has stopped to tell of a table; null while nobody can say what it is.
+    /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
     /// </summary>
-    /// <param name="mine">The definition so far.</param>
-    /// <param name="own">This site.</param>
-    /// <param name="teller">The other one.</param>
-    /// <param name="there">The base origin of its sharing.</param>
-    /// <param name="head">What it says.</param>
+    /// <param name="mine">The current definition.</param>
+    /// <param name="own">This site's name.</param>
+    /// <param name="teller">The other site's name.</param>
+    /// <param name="there">The id (base origin) of its sharing of the table.</param>
+    /// <param name="head">The head of its page.</param>
     /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
     private static TableDefinition? Decide(
         TableDefinition mine, string own, string teller, ulong there, PageHead head, bool areOthersSilent)
     {
         if (head.Without is not { } without)
         {
-            // A site of 0.2.0 states nothing. But only the owner takes sites out, so the owner knows that this one has
-            // left.
+            // A site of 0.2.0 gives no reason. But only the table's owner removes sites, so the owner knows that the
+            // other one has left.
             if (mine.Sites[0] == own)
             {
                 return SitesDefinition.Without(mine, teller, own);
@@ -109,7 +117,7 @@ internal sealed class Departures(LocalSite local)
     private static bool IsSilent(CopiedTable copy, Table table) =>
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
 
-    /// <summary>Takes a site out of the tables that it left before this site had copied them from it.</summary>
+    /// <summary>Removes a site from the tables that it left before this site had copied them from it.</summary>
     private async Task FollowLeftAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
     {
         foreach (var left in head.Left ?? [])
@@ -120,7 +128,7 @@ internal sealed class Departures(LocalSite local)
                 continue;
             }
 
-            // A definition that the site has not heard yet may have let it in again.
+            // A definition that the site has not received yet may have added it again.
             var mine = table.Definition;
             if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
             {

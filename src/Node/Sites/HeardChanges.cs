@@ -6,21 +6,24 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Checks what another site tells before it gets into the log, where every replica must be able to apply it.</summary>
+/// <summary>
+/// Validates the changes that arrive from another site before they enter the Raft log, where every replica must be able
+/// to apply them. It also tells which of them are new here.
+/// </summary>
 internal static class HeardChanges
 {
-    /// <summary>How far another site's times may be ahead: its writes would win for as long.</summary>
+    /// <summary>How far another site's times may be ahead. Its writes would win all conflicts for that long.</summary>
     public static readonly TimeSpan MostAhead = TimeSpan.FromSeconds(60);
 
     /// <summary>A time in the year 2250. Sums number their parts by the time and ten further bits.</summary>
     private const long MaximumTime = 8_836_000_000_000_000;
 
-    /// <summary>Parts a list of changes.</summary>
-    /// <exception cref="LinkFault">It is none.</exception>
+    /// <summary>Splits a list of changes.</summary>
+    /// <exception cref="LinkFault">The list is malformed.</exception>
     public static List<SiteChange> ListOf(ReadOnlyMemory<byte> changes) =>
         Parse(changes, static list => SiteChange.ReadAll(list).ToList());
 
-    /// <summary>Reads one change of a row.</summary>
+    /// <summary>Reads and validates one change of a row.</summary>
     /// <param name="change">The change.</param>
     /// <param name="table">Its table, as it is defined here.</param>
     /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
@@ -43,7 +46,7 @@ internal static class HeardChanges
         var latest = SharedRows.LatestIn(row.Seen);
         var ahead = (latest - now) / 1_000_000;
 
-        // Once the sender's clock is right, to wait would only put off the same result.
+        // Once the sender's clock is corrected, waiting would only delay the same result.
         if (ahead > MostAhead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
             var remedy = latest > MaximumTime
@@ -67,7 +70,7 @@ internal static class HeardChanges
         return record;
     }
 
-    /// <summary>Reads one change in the copy of a table, as <see cref="Check"/> does.</summary>
+    /// <summary>Reads and validates one change in the initial copy of a table, as <see cref="Check"/> does.</summary>
     public static SharedRecord CheckCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
             ? Check(change, table, now, rows)
@@ -75,8 +78,8 @@ internal static class HeardChanges
                 LinkReason.Malformed, $"it sends rows of {change.Table} in the copy of {table.Name}");
 
     /// <summary>
-    /// The change that takes over a table's forgotten tombstones; null when there are no new ones. It must come behind
-    /// all rows of the copy, or those would pass for removed ones.
+    /// The change that adopts the version vector of a table's forgotten tombstones; null if it adds nothing. It must be
+    /// applied after all rows of the copy, or those would count as deleted.
     /// </summary>
     public static SiteChange? ForgottenOf(LocalSite local, Table table, PageHead first)
     {
@@ -87,7 +90,7 @@ internal static class HeardChanges
 
         using var rows = local.Store.Read();
         var seen = Parse(told, SharedRecord.Read).Versions.Seen;
-        // Later writes here would get times behind these.
+        // Adopting times from the future would push later local writes beyond them.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MostAhead;
         return isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped))
             || SharedRows.Forgotten(rows, table.Name, rows.Position.Revision).Covers(seen)
@@ -95,7 +98,10 @@ internal static class HeardChanges
             : new SiteChange(SiteChangeKind.Forgotten, table.Name, told);
     }
 
-    /// <summary>Whether a change would add anything to the rows here. With three sites or more, each change comes by several links.</summary>
+    /// <summary>
+    /// Whether a change would add anything to the local rows. With three or more sites, each change arrives over
+    /// several links.
+    /// </summary>
     public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord theirs)
     {
         var (revision, stamp) = (rows.Position.Revision, theirs.Versions.Newest!.Stamp);
@@ -115,14 +121,18 @@ internal static class HeardChanges
         return !isForgotten && mine.Lacks(theirs) && !mine.AwaitsItsWrites(theirs);
     }
 
-    /// <summary>Whether the row here has the same versions, and no deadline yet. Older sites told none.</summary>
+    /// <summary>
+    /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send.
+    /// </summary>
     public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord theirs)
     {
         var mine = SharedRows.Read(rows, table.Name, theirs.Key, rows.Position.Revision, table.Definition.Sharing.Base);
         return mine.Expiries.IsEmpty && !mine.Lacks(theirs with { Expiries = Expiries.None });
     }
 
-    /// <summary>Bad bytes of another site are a fault of the link, and no broken invariant of this node.</summary>
+    /// <summary>
+    /// Reports malformed bytes from another site as an error of the link, not as a broken invariant of this node.
+    /// </summary>
     private static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
     {
         try

@@ -2,26 +2,31 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Keeps another site's table apart from the one here if the two have only their name in common.</summary>
+/// <summary>
+/// Prevents another site's table from being merged with the local one if the two only have their name in common. It
+/// compares their <see cref="TableLineage"/>s, and records each merge in the local one.
+/// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class HeardLineages(LocalSite local)
 {
     private readonly TableAdmission _admission = new(local);
 
-    /// <summary>Each page has all tables, and most of them are as they were.</summary>
+    /// <summary>Skips unchanged tables: every page lists all tables, and most are as they were.</summary>
     private readonly Dictionary<string, (long Revision, ToldTable Told)> _noted = new(StringComparer.Ordinal);
 
-    /// <summary>Has the next page look at all tables again.</summary>
+    /// <summary>Makes the next page check all tables again.</summary>
     public void Forget() => _noted.Clear();
 
     /// <summary>Checks a table that is not followed yet.</summary>
-    /// <param name="told">What the other site says of it.</param>
+    /// <param name="told">What the other site advertises about it.</param>
     /// <param name="theirs">Its definition there.</param>
     /// <param name="mine">Its definition here; null for none.</param>
-    /// <param name="copy">What was copied under that name; null for nothing.</param>
+    /// <param name="copy">The record of an earlier copy under that name; null for none.</param>
     /// <param name="site">The other site.</param>
     /// <param name="own">This site's name.</param>
-    /// <returns>Why its rows must stay there, or null; and whether the table here joins an older sharing.</returns>
+    /// <returns>
+    /// Why its rows must not be replicated, or null; and whether the local table joins an older sharing.
+    /// </returns>
     public (string? Refusal, bool Joins) Check(
         ToldTable told, TableDefinition theirs, TableDefinition? mine, CopiedTable? copy, SiteRow site, string own)
     {
@@ -38,14 +43,16 @@ internal sealed class HeardLineages(LocalSite local)
             return (held, false);
         }
 
-        // A new table chooses the one that it joins. If two chose it, it would connect them.
+        // A new table chooses the one that it joins. If two others chose it instead, it would connect them.
         var isAwaited = there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
         return isAwaited
             ? (ShareAdvice.OfNewcomer(told.Name, site.Name), false)
             : (null, here.IsNew && there.Merged.Any(one => one != here.Base && one != there.Base));
     }
 
-    /// <summary>Notes that the rows of the other site's table may come, before the first one does.</summary>
+    /// <summary>
+    /// Records in the lineage that the other site's table is merged in, before its first row arrives.
+    /// </summary>
     /// <returns>The table as it is defined afterwards.</returns>
     /// <exception cref="LinkFault">Another link has changed the lineage meanwhile.</exception>
     public async ValueTask<LinkedTable> NoteAsync(
@@ -73,7 +80,8 @@ internal sealed class HeardLineages(LocalSite local)
         var (mine, both) = (table.Here.Definition, here.With(there));
         if (mine.Sites[0] == own && here.SeesReturnIn(both))
         {
-            // A site that was away may have taken the old departure for a new one. An edition states the sites again.
+            // A site that was away may have mistaken the old departure for a new one. A new edition restates the list
+            // of sites.
             var stated = mine with { Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 } };
             table = table with { Here = await local.DefineAsync(name, table.Here, stated, stop) ?? table.Here };
         }
@@ -104,7 +112,7 @@ internal sealed class HeardLineages(LocalSite local)
             return ShareAdvice.OfLeftThere(told.Name);
         }
 
-        // Whoever shares a table wants it merged with the first one that it meets.
+        // A newly shared table is meant to merge with the first one that it meets.
         return here.IsNew || there.IsNew ? null : ShareAdvice.OfNamesake(told.Name);
     }
 }

@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Checks the transactions of another site's page as they come, and gathers what this site lacks.</summary>
+/// <summary>
+/// Validates the transactions of one page from another site as they arrive, and collects the changes that this site
+/// lacks.
+/// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="own">This site.</param>
 /// <param name="followed">The tables that the link follows.</param>
@@ -22,16 +25,19 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
     /// <summary>The tables that they change.</summary>
     public IReadOnlyCollection<Table> Written => _written.Values;
 
-    /// <summary>How many transactions have come.</summary>
+    /// <summary>How many transactions have arrived.</summary>
     public int Transactions { get; private set; }
 
-    /// <summary>Whether a write that was sent to its home may wait until the position has passed the page.</summary>
+    /// <summary>
+    /// Whether the page touches a table with homes, so that a forwarded write may be waiting for the link's position to
+    /// pass it.
+    /// </summary>
     public bool IsAwaited { get; private set; }
 
-    /// <summary>Whether the changes of a table are taken.</summary>
+    /// <summary>Whether the changes of a table are applied.</summary>
     public bool Follows(string table) => _tables.ContainsKey(table);
 
-    /// <summary>Takes the next changes.</summary>
+    /// <summary>Processes the next changes.</summary>
     public Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop) =>
         SharedLeases.RenewAsync(local, Add(changes), stop);
 

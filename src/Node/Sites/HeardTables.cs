@@ -8,14 +8,18 @@ namespace RaftCluster.Node.Sites;
 /// <summary>A table on whose definition two sites agree.</summary>
 /// <param name="Here">The table in this cluster.</param>
 /// <param name="There">Its definition at the other site.</param>
-/// <param name="Told">All that the other site said of it.</param>
+/// <param name="Told">Everything that the other site advertised about it.</param>
 internal sealed record LinkedTable(Table Here, TableDefinition There, ToldTable Told)
 {
-    /// <summary>The note that it was copied.</summary>
+    /// <summary>The record that marks it as copied.</summary>
     public CopiedTable Copy => new(Here.Name, Here.Definition.Sharing.Base, There.Sharing.Base);
 }
 
-/// <summary>Follows how another site defines the tables that both share.</summary>
+/// <summary>
+/// Reconciles the local table definitions with those that another site advertises in each page. It creates missing
+/// tables, and adopts definitions with a higher edition. Only a table's owner, the first of its sites, normally changes
+/// the definition. If two definitions are incompatible, the table is not replicated.
+/// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class HeardTables(LocalSite local)
 {
@@ -23,14 +27,16 @@ internal sealed class HeardTables(LocalSite local)
     private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreed = new(StringComparer.Ordinal);
     private readonly Dictionary<string, (string Text, TableDefinition Definition)> _read = new(StringComparer.Ordinal);
 
-    /// <summary>Makes the tables that this site lacks, and takes newer definitions.</summary>
-    /// <returns>The tables that can be shared, and why another one can't begin to be.</returns>
-    /// <exception cref="LinkFault">A table that is followed differs. Nothing may be taken then, since its changes would be skipped.</exception>
+    /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
+    /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
+    /// <exception cref="LinkFault">
+    /// A table that is already followed differs. Nothing may be applied then, because its changes would be skipped.
+    /// </exception>
     public async Task<(List<LinkedTable> Tables, LinkFault? Problem)> DefineAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
     {
         if (_read.Count > head.Tables.Length)
         {
-            // The definitions of tables that are no longer told would add up.
+            // Otherwise the definitions of tables that are no longer advertised would accumulate.
             _read.Clear();
             _agreed.Clear();
             _lineages.Forget();
@@ -52,7 +58,10 @@ internal sealed class HeardTables(LocalSite local)
         return (tables, problem ?? Departures.FindSilence(site, head) ?? FindTimeAhead(tables));
     }
 
-    /// <summary>Follows which sites write the rows. All that the other site had written when it defined them must be here.</summary>
+    /// <summary>
+    /// Adopts changes of the homes (which site writes which rows). Everything that the other site wrote before it
+    /// changed them must have arrived.
+    /// </summary>
     public async Task TakeHomesAsync(LinkedTable table, string own, string teller, CancellationToken stop)
     {
         var mine = table.Here.Definition;
@@ -63,14 +72,14 @@ internal sealed class HeardTables(LocalSite local)
         }
     }
 
-    /// <summary>Whether rows that were written under one definition can be shown under a later one.</summary>
+    /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
     private static bool CanFollow(TableDefinition older, TableDefinition newer, bool hasJoined) =>
-        // The owner has checked each step of the columns, and several steps can do what one can't.
+        // The owner has checked each single change of the columns, and several changes can do what one can't.
         DefinitionChange.Decide(hasJoined && older.IsFree == newer.IsFree
             ? older with { Columns = newer.Columns }
             : older, newer, out _) is null;
 
-    /// <returns>The table if it is shared, or else why it can't begin to be; neither if it is left out.</returns>
+    /// <returns>The table if it is shared, or else why it can't start; neither if it is ignored.</returns>
     private async ValueTask<(LinkedTable? Table, LinkFault? Problem)> DefineOneAsync(
         OwnSite own, SiteRow site, PageHead head, ToldTable told, CopiedTable? copy, CancellationToken stop)
     {
@@ -84,13 +93,13 @@ internal sealed class HeardTables(LocalSite local)
             isFollowed &= copy?.There == theirs.Sharing.Base;
             if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
             {
-                // This site has ended the sharing, and the other one has yet to hear of that.
+                // This site has ended the sharing, and the other one has yet to learn that.
                 return default;
             }
 
             if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
             {
-                // Only a site that has the table can bring another one in.
+                // Only a site that already shares the table can add another one.
                 return default;
             }
 
@@ -102,7 +111,7 @@ internal sealed class HeardTables(LocalSite local)
                 return (null, new LinkFault(LinkReason.Definition, apart));
             }
 
-            // Each page has all tables, and most of them are as they were.
+            // Every page lists all tables, and most are unchanged.
             if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head, joins) is { } taken)
             {
                 known = await local.DefineAsync(told.Name, known, taken, stop);
@@ -123,7 +132,8 @@ internal sealed class HeardTables(LocalSite local)
     }
 
     /// <summary>
-    /// The other site sees only that writes are from the future. This one knows that all its later writes will be.
+    /// Reports that this site's history is ahead of its clock. The other site only sees writes from the future, but
+    /// this one knows that all its later writes will be too.
     /// </summary>
     private LinkFault? FindTimeAhead(List<LinkedTable> tables)
     {
@@ -147,14 +157,15 @@ internal sealed class HeardTables(LocalSite local)
         known is not null && _agreed.TryGetValue(known.Name, out var agreed) && agreed.Revision == known.Revision
             && ReferenceEquals(agreed.Theirs, theirs);
 
-    /// <summary>The definition to write here; null when the present one stays.</summary>
+    /// <summary>The definition to store locally; null if the current one stays.</summary>
     private TableDefinition? Decide(
         string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head, bool joins)
     {
         var (own, teller) = (site.Name, head.Site.Name);
         if (known is not { Definition: var mine })
         {
-            // This cluster may replace a lost one, whose rows the others have.
+            // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
+            // up.
             var isHeld = site.Format >= PageFormats.Second && theirs.Homes.Any(home => home.Site == own);
             return theirs with
             {
@@ -166,7 +177,7 @@ internal sealed class HeardTables(LocalSite local)
 
         if (mine.Sites.IsEmpty)
         {
-            // No other site may open a table of this one by naming it.
+            // Another site must not gain access to a local table just by naming it.
             throw new LinkFault(LinkReason.Definition, ShareAdvice.OfUnshared(table, theirs, teller));
         }
 
@@ -184,21 +195,21 @@ internal sealed class HeardTables(LocalSite local)
         if (order > 0 && head.Without is null && !theirs.Sites.Contains(mine.Sites[0])
             && IsFollowed(known, mine.Sites[0]))
         {
-            // A site of 0.2.0 that the owner has taken out believes that the owner has left.
+            // A site of 0.2.0 that the owner has removed believes that the owner has left.
             return null;
         }
 
-        // Who joins a table that others share leaves it to their owner.
+        // A site that joins a table which others already share accepts their owner.
         if (order > 0 || (joins && mine.Sites[0] != theirs.Sites[0]))
         {
             return Take(theirs.Sites, theirs.Sharing.Edition);
         }
 
-        // Two sites that began to share at once have each named itself first, and must agree on one.
+        // Two sites that started sharing at the same time each named itself as the owner, and must agree on one.
         if (order == 0 && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
             && mine.Sites.Contains(theirs.Sites[0]))
         {
-            // The other site hears of more sites only by a new edition.
+            // The other site learns of additional sites only through a new edition.
             ImmutableArray<string> both = [.. theirs.Sites.Union(mine.Sites)];
             return Take(both, theirs.Sharing.Edition + (both.Length > theirs.Sites.Length ? 1 : 0));
         }
@@ -224,7 +235,7 @@ internal sealed class HeardTables(LocalSite local)
             throw new LinkFault(LinkReason.Version, $"its definition of {told.Name} has parts that this version does not know: upgrade this site");
         }
 
-        // A home may lie with a site that has left, until somebody takes it.
+        // A home may belong to a site that has left, until another takes it over. So validate with the homes replaced.
         using var stated = JsonDocument.Parse(DefinitionWriter.Told(definition with { Homes = [.. definition.Homes.Select(home => home with { Site = site.Name })] }));
         var fault = DefinitionReader.Read(told.Name, stated.RootElement, out _)
             ?? (definition.Sites.Contains(own.Name) && definition.Sites.Contains(site.Name) ? null : new Fault("sites", "does not name both sites"));

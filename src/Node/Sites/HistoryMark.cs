@@ -3,8 +3,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// A transaction of a site's history. A site whose folders were set back gives its revisions out again, but at other
-/// times.
+/// Identifies a transaction in a site's history, to detect a rollback. A site whose folders were rolled back reuses its
+/// revisions, but with other times.
 /// </summary>
 /// <param name="Revision">Its revision.</param>
 /// <param name="Time">Its time, in microseconds since 1970.</param>
@@ -23,7 +23,7 @@ internal sealed record HistoryMark(long Revision, long Time)
         return walk.NextTransaction() && walk.Revision == revision ? new HistoryMark(revision, walk.Time) : null;
     }
 
-    /// <summary>Whether two marks name one revision, and two transactions.</summary>
+    /// <summary>Whether two marks have the same revision but are different transactions.</summary>
     public static bool Differ(HistoryMark? one, HistoryMark? other) =>
         one is not null && one.Revision == other?.Revision && one.Time != other.Time;
 }

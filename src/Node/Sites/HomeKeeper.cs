@@ -5,17 +5,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Decides, on the node that leads, when this site may write rows that others may have newer: after a restore, as a new
-/// cluster, or in the place of a home that has left. In each case it first hears all other sites of the table.
+/// Decides, on the leader, when this site may write the rows whose home it is, if other sites may have newer versions:
+/// after a restore, as a new cluster, or when it takes over from a home that has left. In each case it must first catch
+/// up with all other sites of the table.
 /// </summary>
 /// <param name="local">This cluster.</param>
-/// <param name="settled">A site's last state of which everything is here; null for none.</param>
+/// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
 internal sealed class HomeKeeper(LocalSite local, Func<string, PageHead?> settled)
 {
-    /// <summary>Stops the writes at this site's homes, because it has gone back in time.</summary>
+    /// <summary>Blocks writes to the rows whose home this site is, because it was restored or rolled back.</summary>
     public static async Task HoldAsync(LocalSite local, CancellationToken stop)
     {
-        // Below this state version the cluster can go back to nodes that would write the rows all the same.
+        // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
         if (local.Consensus.StateVersion < EntryFormats.OfHeldHomes)
         {
             return;
@@ -28,7 +29,8 @@ internal sealed class HomeKeeper(LocalSite local, Func<string, PageHead?> settle
     }
 
     /// <summary>
-    /// Lets the writes go on, and takes the rows of homes that have left, where all other sites were heard.
+    /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
+    /// up with all others.
     /// </summary>
     public async Task KeepAsync(CancellationToken stop)
     {
@@ -58,7 +60,7 @@ internal sealed class HomeKeeper(LocalSite local, Func<string, PageHead?> settle
             return Held(mine, isHeld: false);
         }
 
-        // Each site knows that the home has left, and none has got its rows from it: so one site can take them.
+        // A home may be taken over only if every site knows that it has left, and none has received its rows from it.
         left.RemoveAll(home => theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home)));
         return mine.Sites[0] != own || left.Count == 0 ? null : mine with
         {
@@ -68,7 +70,7 @@ internal sealed class HomeKeeper(LocalSite local, Func<string, PageHead?> settle
     }
 
     /// <summary>
-    /// This site's name, and the table's definition at each other site; null while rows of one are missing.
+    /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.
     /// </summary>
     private (string Own, List<TableDefinition> Theirs)? Hear(Table table)
     {

@@ -1,18 +1,18 @@
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Why a link waits, in a word that metrics and programs know.</summary>
+/// <summary>Why a link to another site is stalled, as a code for metrics and programs.</summary>
 internal enum LinkReason
 {
-    /// <summary>The site was not asked yet.</summary>
+    /// <summary>The site was not contacted yet.</summary>
     Starting,
 
-    /// <summary>It does not answer, or not in time.</summary>
+    /// <summary>It does not respond, or not in time.</summary>
     Unreachable,
 
-    /// <summary>It refuses the request.</summary>
+    /// <summary>It rejects the request.</summary>
     Refused,
 
-    /// <summary>Another cluster than expected answers.</summary>
+    /// <summary>A different cluster than expected responds.</summary>
     OtherSite,
 
     /// <summary>Its clock is ahead.</summary>
@@ -21,7 +21,7 @@ internal enum LinkReason
     /// <summary>A table is not the same on both sides.</summary>
     Definition,
 
-    /// <summary>What it tells can't be read.</summary>
+    /// <summary>Its response can't be read.</summary>
     Malformed,
 
     /// <summary>One of the two sites runs a version that is too old.</summary>
@@ -30,19 +30,19 @@ internal enum LinkReason
     /// <summary>Its certificate is not trusted, or it does not speak TLS.</summary>
     Tls,
 
-    /// <summary>This cluster can't write what came.</summary>
+    /// <summary>This cluster can't write what it received.</summary>
     Here,
 }
 
-/// <summary>A link can't go on now.</summary>
-/// <param name="reason">Why, in a word.</param>
-/// <param name="message">Why, as a sentence about the other site.</param>
+/// <summary>The link to another site can't continue now. The link reports the reason and retries.</summary>
+/// <param name="reason">The reason, as a code.</param>
+/// <param name="message">The reason, as a sentence about the other site.</param>
 internal sealed class LinkFault(LinkReason reason, string message) : Exception(message)
 {
-    /// <summary>Why, in a word.</summary>
+    /// <summary>The reason, as a code.</summary>
     public LinkReason Reason => reason;
 
-    /// <summary>Explains what something on the way threw.</summary>
+    /// <summary>Converts any exception from a link's work.</summary>
     public static LinkFault Of(Exception fault) => fault switch
     {
         _ when fault.GetBaseException() is LinkFault link => link,
@@ -55,7 +55,7 @@ internal sealed class LinkFault(LinkReason reason, string message) : Exception(m
         _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
     };
 
-    /// <summary>A reason as it is written.</summary>
+    /// <summary>A reason's name in metrics and responses.</summary>
     public static string NameOf(LinkReason reason) => reason switch
     {
         LinkReason.OtherSite => "other-site",

@@ -8,13 +8,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>This cluster, as the links to other sites read and write it.</summary>
-/// <param name="Consensus">Proposes what came.</param>
+/// <summary>
+/// The access that links to other sites have to this cluster: it reads rows and definitions, and proposes their changes
+/// to the Raft log.
+/// </summary>
+/// <param name="Consensus">Proposes the received changes.</param>
 /// <param name="Store">The rows.</param>
 /// <param name="Definitions">Finds tables.</param>
 /// <param name="Time">The node's clock.</param>
 /// <param name="RefuseRoom">
-/// Says why the disks have no room for a transaction and changes of some weight; null when they have.
+/// Returns why the disks lack space for a transaction and changes of some weight; null if they have it.
 /// </param>
 internal sealed record LocalSite(
     IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time,
@@ -25,24 +28,26 @@ internal sealed record LocalSite(
     private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// The greatest weight that each link has tried since it last applied such a list. Each try leaves its parts as
-    /// history, so a link must not begin again before there is room for that.
+    /// The greatest weight that each link has tried to stage since it last applied staged changes. Each attempt leaves
+    /// its chunks in the history, so a link must not start again until there is space for that much.
     /// </summary>
     private readonly ConcurrentDictionary<string, long> _tried = new(StringComparer.Ordinal);
 
     /// <inheritdoc cref="Leases.LeaseKeeper.IsKeptAlive"/>
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
-    /// <summary>The revision that this node had applied when it began to lead.</summary>
+    /// <summary>The revision that this node had applied when it became the leader.</summary>
     public Func<long> LeadsSince { get; init; } = static () => 0;
 
     /// <inheritdoc cref="LostVersions.IsDiskLow"/>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
-    /// <summary>The tables that a site shares with this one, as it said last; null until it was heard.</summary>
+    /// <summary>
+    /// The tables that a site shares with this one, as it last advertised them; null before its first response.
+    /// </summary>
     public Func<string, ImmutableArray<ToldTable>?> ToldBy { get; init; } = static _ => null;
 
-    /// <summary>The budget for rows that are gathered while tables are copied.</summary>
+    /// <summary>The memory budget for the rows of tables that are being copied.</summary>
     public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;
 
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
@@ -59,19 +64,20 @@ internal sealed record LocalSite(
     }
 
     /// <summary>
-    /// Applies changes of a site, and writes its row with them: both or neither, and only if the row is as it was read. So no change is skipped or
-    /// applied out of its order, whatever crashes and whoever leads.
+    /// Applies a site's changes and writes its row (with the link's position) atomically, and only if the row is
+    /// unchanged since it was read. So no change is skipped or applied out of order, despite crashes and changes of
+    /// leader.
     /// </summary>
-    /// <param name="site">The site's row as it is to be, with the revision at which it was read.</param>
+    /// <param name="site">The site's new row, with the revision at which it was read.</param>
     /// <param name="changes">The changes, of any length.</param>
     /// <param name="tables">The definitions that they were checked against.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the wait.</param>
     /// <returns>The row with its new revision.</returns>
     public Task<SiteRow> ApplyAsync(
         SiteRow site, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables, CancellationToken stop) =>
         ApplyAsync(site, default, changes, tables, stop);
 
-    /// <summary>The same for changes whose beginning is staged.</summary>
+    /// <summary>Applies changes whose first chunks are already staged.</summary>
     public async Task<SiteRow> ApplyAsync(
         SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables,
         CancellationToken stop)
@@ -94,8 +100,8 @@ internal sealed record LocalSite(
         return site;
     }
 
-    /// <summary>Stages changes, but for the last ones that fit into one entry.</summary>
-    /// <returns>The row with its new revision, all parts so far, and those last changes.</returns>
+    /// <summary>Stages changes in the store, except for the last ones, which fit into one entry.</summary>
+    /// <returns>The row with its new revision, all chunks staged so far, and those last changes.</returns>
     public async Task<(SiteRow Site, StagedParts Staged, ReadOnlyMemory<byte> Left)> StageAsync(
         SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, CancellationToken stop)
     {
@@ -139,7 +145,10 @@ internal sealed record LocalSite(
     public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
-    /// <summary>Has entries applied by later rules from now on. Nodes of older versions can't apply this one.</summary>
+    /// <summary>
+    /// Switches to a later version of the rules by which entries are applied. Nodes of older versions can't apply this
+    /// entry.
+    /// </summary>
     public Task TakeRulesAsync(int rules, CancellationToken stop)
     {
         using var rows = Store.Read();
@@ -151,7 +160,7 @@ internal sealed record LocalSite(
     {
         var encoded = EntryCodec.EncodeTransactionOf(
             Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry), transaction);
-        // Positions and names take no room to speak of, and a confirmation lets history go.
+        // Positions and names need almost no space, and storing a confirmation lets history be compacted.
         if ((weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
             && RefuseRoom(encoded, weight) is { } full)
         {
@@ -172,7 +181,8 @@ internal sealed record LocalSite(
     }
 
     /// <summary>
-    /// A short list stays in the site's row, so a cluster with few shared tables can go back to the last release.
+    /// Whether to store the list of copied tables in a separate row. A short list stays in the site's row, so that a
+    /// cluster with few shared tables can be downgraded to the last release.
     /// </summary>
     private bool MayKeepCopiesApart(SiteRow site)
     {
@@ -185,7 +195,9 @@ internal sealed record LocalSite(
         return OwnSite.Read(rows)?.Format >= PageFormats.Second;
     }
 
-    /// <summary>A try that broke off leaves its parts, and a third site may bring those changes first.</summary>
+    /// <summary>
+    /// Drops the staged chunks of an interrupted attempt, whose changes a third site may have delivered first.
+    /// </summary>
     private Operation[] DropLeftOver(string site, StagedParts staged)
     {
         using var rows = Store.Read();

@@ -6,19 +6,23 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Forgets versions that lost, on the node that leads: after 30 days, and the oldest when a table has more than 100,000. It removes them by
-/// entries of the log, and counts the days by the log's own time. Versions that stand side by side are never among them.
-/// While the disks stay low, those that are older than the kept history go too: nothing else could free their room.
+/// Removes the versions that lost a conflict, on the leader: after 30 days, and the oldest when a table has more than
+/// 100,000. It removes them through the log, and measures their age by the log's time. Open concurrent versions are
+/// never removed. While the disks stay low, it also removes those that are older than the retained history, because
+/// nothing else could free their space.
 /// </summary>
-/// <param name="consensus">Proposes what is to go.</param>
+/// <param name="consensus">Proposes the removals.</param>
 /// <param name="store">The rows.</param>
-/// <param name="time">Says when to look again.</param>
+/// <param name="time">Schedules the checks.</param>
 internal sealed class LostVersions(IProposer consensus, IStateMachine store, TimeProvider time)
 {
     private const int AtOnce = 1000;
     private const int BytesAtOnce = 1 << 20;
 
-    /// <summary>A rewrite of files makes a disk low for a moment, which must cost no version.</summary>
+    /// <summary>
+    /// The disk must be low for this many checks in a row. A rewrite of files makes it low for a moment, which must not
+    /// cost any version.
+    /// </summary>
     internal const int LooksWhileLow = 10;
 
     private static readonly TimeSpan _period = TimeSpan.FromHours(1);
@@ -28,16 +32,18 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
     private long _lowLooks;
     private long _forgottenUpTo;
 
-    /// <summary>Whether the cluster refuses writes for lack of room.</summary>
+    /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
-    /// <summary>The most that a table keeps.</summary>
+    /// <summary>The maximum number of lost versions for each table.</summary>
     public long Most { get; init; } = 100_000;
 
     /// <summary>How long they are kept.</summary>
     public TimeSpan Longest { get; init; } = TimeSpan.FromDays(30);
 
-    /// <summary>Looks once an hour, when a table has too many, and when a low disk has less history.</summary>
+    /// <summary>
+    /// Removes what is due: once an hour, when a table has too many, and when a low disk has compacted more history.
+    /// </summary>
     public async ValueTask KeepAsync(CancellationToken stop)
     {
         var isDue = _looked is not { } last || time.GetElapsedTime(last) >= _period;
@@ -61,7 +67,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
         return rows.OldestRevision;
     }
 
-    /// <returns>Whether all went that were to go.</returns>
+    /// <returns>Whether all due versions were removed.</returns>
     private async ValueTask<bool> ForgetAsync(string table, long upTo, CancellationToken stop)
     {
         foreach (var keys in InParts(Find(table, upTo)))
@@ -70,7 +76,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
             var removal = Transaction.Of([.. keys.Select(static key => new Operation.Delete(SystemTables.Conflicts, key))]);
             if (await consensus.ProposeAsync(EntryCodec.EncodeTransaction(removal), Durability.Quorum, limit.Token) is not Proposal.Done)
             {
-                // Whoever leads next goes on.
+                // The next leader continues.
                 return false;
             }
         }
@@ -122,7 +128,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
 
         if (kept.Count > Most)
         {
-            // A tenth more than needed, or each new one would have all of them looked at again.
+            // Remove a tenth more than needed, or each new version would cause another full scan.
             kept.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
             gone.AddRange(
                 kept.Take((int)(kept.Count - Most + (Most / 10))).Select(static row => (row.Key, row.Length)));
@@ -131,7 +137,7 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
         return gone;
     }
 
-    /// <summary>When a version lost; null for a row whose versions stand side by side.</summary>
+    /// <summary>When a version lost; null for the record of an open conflict.</summary>
     private static long? NotedIn(ReadOnlyMemory<byte> record)
     {
         var reader = new Utf8JsonReader(record.Span);

@@ -6,16 +6,17 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Ends the rows on proxy leases whose end no site will tell any more, on the node that leads. Their site has left
-/// the table, or it is this site, and the client's lease has ended before the row came.
+/// Expires orphaned rows, on the leader. A shared row on a client's lease at another site is on a local proxy lease,
+/// and ends when that site reports the lease's end. It is an orphan if no such report will come: that site has left the
+/// table, or it is this site and the client's lease ended before the row arrived.
 /// </summary>
 /// <param name="local">This cluster.</param>
-/// <param name="log">Told before rows of another site's clients end.</param>
+/// <param name="log">Warned before rows of another site's clients expire.</param>
 internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 {
     private const int RowsAtOnce = 100;
 
-    /// <summary>A search takes one part in so many of the leader's time at most.</summary>
+    /// <summary>A search uses at most 1/50 of the leader's time.</summary>
     private const int TimeShare = 50;
 
     /// <summary>When this leader first found orphaned rows on each lease.</summary>
@@ -23,7 +24,9 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 
     private (long Ended, TimeSpan Took) _lastSearch;
 
-    /// <summary>Ends the rows that have been orphans for a term of their lease, as if nobody renewed it.</summary>
+    /// <summary>
+    /// Expires the rows that have been orphans for one TTL of their lease, as if it were not renewed.
+    /// </summary>
     public async Task SweepAsync(CancellationToken stop)
     {
         if (local.Time.GetElapsedTime(_lastSearch.Ended) < _lastSearch.Took * TimeShare)
@@ -47,7 +50,10 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         }
     }
 
-    /// <summary>The table of a row on a lease. An open conflict is on the lease of a version beside its row.</summary>
+    /// <summary>
+    /// The table of a row on a lease. The record of an open conflict is on the lease of a concurrent version, and has
+    /// the table in its key.
+    /// </summary>
     private static string TableOf(RowName row) => row.Table == SystemTables.Conflicts
         ? Encoding.UTF8.GetString(row.Key.Span[..row.Key.Span.IndexOf((byte)0)])
         : row.Table;
@@ -111,7 +117,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 
     /// <summary>A proxy lease with orphaned rows.</summary>
     /// <param name="Lease">Its id.</param>
-    /// <param name="Created">The revision that made it.</param>
+    /// <param name="Created">The revision that created it.</param>
     /// <param name="Holder">The site of the client's lease.</param>
     /// <param name="Grace">How long the rows stay; zero if the client's lease is known to have ended.</param>
     private sealed record Orphans(long Lease, long Created, ulong Holder, TimeSpan Grace);

@@ -5,11 +5,11 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Receives one <see cref="SitePage"/> in parts. A page has whole transactions, and one of them can be longer than
-/// the node's memory.
+/// Streams the body of one <see cref="SitePage"/> in chunks. A page has complete transactions, and one of them can be
+/// larger than the node's memory.
 /// </summary>
-/// <param name="mostBytes">About how long a part is.</param>
-/// <param name="time">Measures silence.</param>
+/// <param name="mostBytes">The approximate length of a chunk.</param>
+/// <param name="time">Measures the idle timeout.</param>
 internal sealed class PageBody(int mostBytes, TimeProvider time) : IDisposable
 {
     private readonly ChangeJoiner _joiner = new();
@@ -22,10 +22,10 @@ internal sealed class PageBody(int mostBytes, TimeProvider time) : IDisposable
     public bool IsAtEnd { get; private set; }
 
     /// <summary>Reads the head and the first changes.</summary>
-    /// <param name="answer">The answer, which it disposes.</param>
-    /// <param name="format">The newest format that this site takes.</param>
-    /// <param name="silence">How long nothing may come.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="answer">The response, which it disposes.</param>
+    /// <param name="format">The newest format that this site accepts.</param>
+    /// <param name="silence">How long the connection may be idle.</param>
+    /// <param name="stop">Cancels the read.</param>
     public async Task<SitePage> BeginAsync(
         HttpResponseMessage answer, byte format, TimeSpan silence, CancellationToken stop)
     {

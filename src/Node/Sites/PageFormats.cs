@@ -2,23 +2,23 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>The formats of a <see cref="SitePage"/>, and which of them a site takes.</summary>
+/// <summary>The format versions of a <see cref="SitePage"/>, and which of them a site accepts.</summary>
 internal static class PageFormats
 {
-    /// <summary>Every site takes it.</summary>
+    /// <summary>Every site accepts it.</summary>
     public const byte First = 1;
 
-    /// <summary>A site takes it from state version 5 on.</summary>
+    /// <summary>A site accepts it from state version 5 on.</summary>
     public const byte Second = 2;
 
-    /// <summary>A site takes it from state version 6 on.</summary>
+    /// <summary>A site accepts it from state version 6 on.</summary>
     public const byte Third = 3;
 
     private const int StateVersionOfSecond = 5;
 
     /// <summary>
-    /// The newest format under a state version. A site announces that of its cluster, and not that of its programs:
-    /// otherwise a page from another site would raise the state version here, and close the way back.
+    /// The newest format under a state version. A site announces the format of its cluster's state version, not of its
+    /// programs. Otherwise a page from another site would raise the state version here, and prevent a downgrade.
     /// </summary>
     public static byte OfNode(int stateVersion) => stateVersion switch
     {
@@ -27,8 +27,10 @@ internal static class PageFormats
         _ => First,
     };
 
-    /// <summary>Whether this site takes writes whose times are in the future.</summary>
-    /// <remarks>Its later writes of those rows get such times too, and an older site would stop at them.</remarks>
+    /// <summary>Whether this site accepts writes whose times are in the future.</summary>
+    /// <remarks>
+    /// Its later writes of those rows get such times too, and an older site's link would stall at them.
+    /// </remarks>
     public static bool AcceptsFutureTimes(IRowReader rows)
     {
         var (own, others) = SiteRow.ReadAll(rows);
@@ -36,7 +38,7 @@ internal static class PageFormats
     }
 
     /// <summary>
-    /// The newest format that all these sites take. A site that was never heard counts as an old one.
+    /// The newest format that all these sites accept. A site that has never responded counts as an old one.
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="sites">The sites of a table, with this one or without.</param>

@@ -4,7 +4,9 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Tells an operator what to do when a table here does not fit the one that another site shares.</summary>
+/// <summary>
+/// The messages that tell an operator what to do when a local table does not match the one that another site shares.
+/// </summary>
 internal static class ShareAdvice
 {
     /// <summary>The table here is not shared.</summary>
@@ -12,7 +14,7 @@ internal static class ShareAdvice
         $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, teller)} here to merge "
         + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
 
-    /// <summary>The other site goes on with a table that this one has left.</summary>
+    /// <summary>The other site still shares a table that this one has left.</summary>
     public static string OfLeftHere(string table) =>
         $"its {table} is a table that this site has stopped sharing. {ChoiceOfTwoAges(table)}";
 
@@ -41,7 +43,7 @@ internal static class ShareAdvice
                 + $"back. {refill}. To merge the rows all the same, run 'raftctl table join {table}' here";
     }
 
-    /// <summary>This cluster replaces a lost one, and has not heard a third site of the table.</summary>
+    /// <summary>This cluster replaces a lost one, and has not reached a third site of the table yet.</summary>
     public static string OfUnheardSite(string table, string site) =>
         $"its {table} may be a table that the other sites have dropped, so this site first synchronizes with {site}: link the two "
         + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "

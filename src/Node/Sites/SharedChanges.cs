@@ -11,22 +11,26 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Reads one page of what a site is to be told. It gets every transaction on the tables that both share, in this cluster's order, also those
-/// that came from third sites. So each transaction follows all that its writer had seen, by whichever link it comes first.
+/// Builds one page of changes for another site: either from the change log (<see cref="Follow"/>), or from a table at
+/// one revision. The site gets every transaction on the tables that both share, in this cluster's order, including
+/// those that came from third sites. So each transaction arrives after everything that its writer had seen, whichever
+/// link delivers it first.
 /// </summary>
 internal sealed class SharedChanges
 {
     private const int MostBytes = 1 << 20;
 
     /// <summary>
-    /// A page ends with the transaction that brings it to so many changes: the site applies it in one entry.
+    /// A page ends with the transaction that brings it to this many changes, because the site applies it in one entry.
     /// </summary>
     private const int MostChanges = 4000;
 
-    /// <summary>A page ends after so many rows or revisions, also when none of them is for the site.</summary>
+    /// <summary>A page ends after scanning this many rows or revisions, even if none of them is for the site.</summary>
     private const int MostLooked = 20_000;
 
-    /// <summary>The same for the bytes of records, so that the site gets an answer before it gives up.</summary>
+    /// <summary>
+    /// A page ends after reading this many bytes of records, so that the site gets a response before it times out.
+    /// </summary>
     private const int MostRead = 64 << 20;
 
     private readonly ulong _asker;
@@ -42,15 +46,15 @@ internal sealed class SharedChanges
     /// <param name="rows">A read view.</param>
     /// <param name="definitions">Finds tables.</param>
     /// <param name="own">This cluster.</param>
-    /// <param name="site">The site that asks.</param>
-    /// <param name="asker">The id that it has now.</param>
+    /// <param name="site">The requesting site.</param>
+    /// <param name="asker">Its current id.</param>
     /// <param name="clock">The cluster's clock.</param>
     public SharedChanges(IRowReader rows, Definitions definitions, OwnSite own, SiteRow site, ulong asker, TimeProvider clock)
     {
         (_rows, _asker) = (rows, asker);
         var shared = Tables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
         _tables = shared[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
-        // Positions in the history before a restore confirm nothing of the restored one.
+        // A position in the site's history from before a restore confirms nothing about the restored history.
         site = site.Id == asker ? site : site with { Position = 0, Copied = [], Mark = null };
         var copies = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
         var lineageOf = TableLineage.TextsOf(rows, _tables.Count);
@@ -85,13 +89,15 @@ internal sealed class SharedChanges
         Lost,
     }
 
-    /// <summary>The newest of <see cref="PageFormats"/> that the asking site takes.</summary>
+    /// <summary>The newest of <see cref="PageFormats"/> that the requesting site accepts.</summary>
     public byte Format { get; init; } = PageFormats.First;
 
-    /// <summary>The oldest of <see cref="PageFormats"/> that can hold what was told.</summary>
+    /// <summary>The oldest of <see cref="PageFormats"/> that can hold the page's changes.</summary>
     public byte NeedsFormat { get; private set; } = PageFormats.First;
 
-    /// <summary>Whether <see cref="Follow"/> met a definition, of which the site may have to hear.</summary>
+    /// <summary>
+    /// Whether <see cref="Follow"/> met a change of a table definition, which the site may need to know.
+    /// </summary>
     public bool MetDefinition { get; private set; }
 
     /// <summary>Whether <see cref="ReadRest"/> has anything.</summary>
@@ -106,10 +112,10 @@ internal sealed class SharedChanges
         .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
         .Where(static table => !table.Definition.Sites.IsEmpty);
 
-    /// <summary>Whether the place in a copy is behind all rows and tombstones.</summary>
+    /// <summary>Whether a position in a copy is past all rows and tombstones.</summary>
     public static bool IsAmongLost(byte[] after) => after is [(byte)Stage.Lost, ..];
 
-    /// <summary>Reads transactions from a revision on. The last one may go on in <see cref="ReadRest"/>.</summary>
+    /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
     public SitePage Follow(long from)
     {
         var first = HistoryMark.Of(_rows, from - 1);
@@ -134,8 +140,8 @@ internal sealed class SharedChanges
     }
 
     /// <summary>
-    /// Reads the rest of the last transaction of <see cref="Follow"/> in parts, each valid until the next. No view is
-    /// held between them, since the site may be slow.
+    /// Reads the rest of the last transaction of <see cref="Follow"/> in chunks, each valid until the next. No read
+    /// view is held between them, because the site may be slow.
     /// </summary>
     /// <exception cref="IOException">The history of that transaction was dropped meanwhile.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> ReadRest(IStateMachine store)
@@ -163,7 +169,7 @@ internal sealed class SharedChanges
     /// <summary>Reads a table as it was at a revision: its rows, its tombstones, and the versions that lost.</summary>
     /// <param name="name">The table.</param>
     /// <param name="revision">The revision, at most the view's.</param>
-    /// <param name="after">The end of the page before; empty for the first.</param>
+    /// <param name="after">The position at which the previous page ended; empty for the first.</param>
     /// <param name="withLost">False to end before the versions that lost.</param>
     /// <returns>Null when the table is not shared with the site.</returns>
     public SitePage? Copy(string name, long revision, byte[] after, bool withLost = true)
@@ -190,7 +196,7 @@ internal sealed class SharedChanges
             var keys = stage == Stage.Rows ? KeyRange.All : SharedRows.KeysOf(name);
             if (after.Length > 1)
             {
-                // The place has no table in it, so it can't lead into another one.
+                // The position does not contain the table's name, so it can't lead into another table.
                 keys = keys with { Start = (byte[])[.. stage == Stage.Rows ? [] : SharedRows.KeyOf(name, []), .. after.AsSpan(1), 0] };
             }
 
@@ -230,8 +236,8 @@ internal sealed class SharedChanges
         }
     }
 
-    /// <summary>Tells the transaction on which a walk stands, until the page has twice its usual length.</summary>
-    /// <returns>Where to go on; null when all is told.</returns>
+    /// <summary>Adds the iterator's current transaction, until the page has twice its usual length.</summary>
+    /// <returns>Where to continue; null when the transaction is complete.</returns>
     private Progress? TellTransaction(IChangeWalk walk, Progress at)
     {
         var before = _changes.WrittenCount;
@@ -239,7 +245,8 @@ internal sealed class SharedChanges
         {
             if (!walk.NextChange())
             {
-                // Lost versions that go for their age or number go without a write, and at each site by themselves.
+                // Send dropped lost versions only if a write replaced them. Those that are removed for their age or
+                // number have no write, and each site removes them itself.
                 if (at is { HasRecords: true, DropsLost: true, IsSecondPass: false } && Format >= PageFormats.Second)
                 {
                     walk.Rewind();
@@ -296,6 +303,7 @@ internal sealed class SharedChanges
             var isCopied = lost.Sender != 0 && lost.Sender != _asker && Format >= PageFormats.Second;
             Add(isCopied ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost, table, lost with { Sender = 0 });
         }
+        // Don't send a record back to the site from which it came.
         else if (SharedRecord.SenderOf(written.Value.Span) is var sender && (sender == 0 || sender != _asker))
         {
             var record = SharedRecord.Read(written.Value);
@@ -329,7 +337,8 @@ internal sealed class SharedChanges
     }
 
     /// <summary>
-    /// A row that is older than the sharing, or than the rules, has its expiry in its lease alone.
+    /// Adds a row's expiry from its lease, the only place where a row from before the sharing or the current rules has
+    /// it.
     /// </summary>
     private SharedRecord WithLease(SharedRecord record, Row? row, long revision)
     {
@@ -357,9 +366,9 @@ internal sealed class SharedChanges
     {
         if (record.Versions.Newest is not null)
         {
-            // An older site can't read branches, so it waits at this page.
+            // An older site can't read branches, so its link stalls at this page.
             NeedsFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : NeedsFormat;
-            // An older site keeps the row until it hears that the row has expired.
+            // An older site keeps the row until it learns that the row has expired.
             record = Format switch
             {
                 PageFormats.First => record with { Expiries = Expiries.None },
@@ -372,6 +381,6 @@ internal sealed class SharedChanges
         }
     }
 
-    /// <summary>How far a transaction is told. The second pass tells the lost versions that it dropped.</summary>
+    /// <summary>How far a transaction was sent. The second pass sends the lost versions that it dropped.</summary>
     private record struct Progress(ChangePlace Place, bool HasRecords, bool DropsLost, bool IsSecondPass);
 }

@@ -5,17 +5,20 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Keeps the other sites from ending shared rows whose time to live is renewed here.</summary>
+/// <summary>
+/// Replicates the keep-alives of shared rows with a TTL. Other sites expire such a row at the deadline in its record,
+/// so a renewal here must go through the log and move that deadline.
+/// </summary>
 internal static class SharedLeases
 {
-    /// <summary>How far another site's clock is ahead before an alert says so, in microseconds.</summary>
+    /// <summary>The usual bound on another site's clock offset, in microseconds. An alert fires beyond it.</summary>
     private const long UsualClockOffset = 1_000_000;
 
     private const int MaximumRenewals = 100;
 
     /// <summary>
-    /// The transaction that moves the deadline of the shared rows on a lease that a put has made. It is null for other
-    /// leases, which cost no entry.
+    /// The transaction that moves the deadline of the shared rows on a lease that a put has created. It is null for
+    /// other leases, whose renewal needs no log entry.
     /// </summary>
     public static byte[]? RenewalOf(IStateMachine store, Definitions definitions, long id)
     {
@@ -25,7 +28,7 @@ internal static class SharedLeases
             : null;
     }
 
-    /// <summary>Moves the deadlines of leases to a full term from now, in the log.</summary>
+    /// <summary>Moves the deadlines of leases to a full TTL from now, through the log.</summary>
     public static async Task RenewAsync(LocalSite local, IEnumerable<long> leases, CancellationToken stop)
     {
         foreach (var chunk in leases.Chunk(MaximumRenewals))
@@ -36,8 +39,8 @@ internal static class SharedLeases
     }
 
     /// <summary>
-    /// Puts the keep-alives from before a sharing into the log. The other sites would end those rows at their first
-    /// deadlines.
+    /// Logs the keep-alives from before a table was shared. Otherwise the other sites would expire those rows at their
+    /// first deadlines.
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
@@ -59,8 +62,8 @@ internal static class SharedLeases
                 continue;
             }
 
-            // An earlier leader may have taken keep-alives. A term after the sharing those have run out, and a
-            // renewal would only bring back rows that the other sites have ended.
+            // An earlier leader may have received keep-alives. One TTL after the sharing started, those have run out,
+            // and a renewal would only bring back rows that the other sites have expired.
             bool MayLive(HistoryMark? sharing) => created < sharing?.Revision
                 && local.Now < sharing?.Time + (1000 * lease.TtlMs)
                 && IsOfEarlierLeader(local, rows, created);
@@ -82,13 +85,13 @@ internal static class SharedLeases
         return ExpiryLeases.Replicated(rows).Any();
     }
 
-    /// <summary>Whether a row of a table is on a lease that a client has made here.</summary>
+    /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>
     public static bool HasRowOnClientLease(IRowReader rows, string table) => LeaseRecord.All(rows)
         .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
 
     /// <summary>
-    /// The lease of a row that another site has ended too early; 0 for none. Keep-alives before the sharing are not in
-    /// the log, so that site knew only the first deadline. A renewal before the merge keeps the row.
+    /// The lease of a row that another site has expired too early; 0 for none. Keep-alives from before the sharing are
+    /// not in the log, so that site knew only the first deadline. Renewing the lease before the merge keeps the row.
     /// </summary>
     public static long EndedEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
     {
@@ -100,7 +103,7 @@ internal static class SharedLeases
             return 0;
         }
 
-        // Long before the first deadline, the end is a revocation.
+        // An end long before the first deadline is a revocation.
         var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
         return lease is { Implicit: true, SharedId: 0 }
             && ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset

@@ -7,18 +7,19 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Forgets the tombstones that every site of their table has confirmed, on the node that leads. Time alone forgets none: a site that is away
-/// would keep the row.
+/// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
+/// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
+/// row.
 /// </summary>
 /// <param name="local">This cluster.</param>
-/// <param name="settled">A site's last state of which everything is here; null for none.</param>
+/// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
 internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> settled)
 {
     private const int AtOnce = 5000;
 
     private readonly Dictionary<string, (long, long)> _swept = new(StringComparer.Ordinal);
 
-    /// <summary>Goes through the tables of which more is confirmed than last time.</summary>
+    /// <summary>Sweeps the tables for which more is confirmed than last time.</summary>
     public async Task SweepAsync(CancellationToken stop)
     {
         foreach (var (table, horizon) in FindHorizons().Where(found => _swept.GetValueOrDefault(found.Table.Name) != found.Horizon))
@@ -62,8 +63,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         return found;
     }
 
-    /// <summary>Looks at some records.</summary>
-    /// <returns>The keys that are left; null for none.</returns>
+    /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
+    /// <returns>The remaining keys; null for none.</returns>
     private KeyRange? Find(Table table, KeyRange keys, (long Revision, long Time) horizon, ArrayBufferWriter<byte> changes)
     {
         using var rows = local.Store.Read();

@@ -4,13 +4,16 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Decides what a client's new definition does to a table's sharing.</summary>
+/// <summary>
+/// Validates a client's new table definition with respect to sharing between sites, and computes the sharing state to
+/// store: the edition, the homes and the owner.
+/// </summary>
 internal static class SharingChange
 {
     /// <summary>Completes a definition with the table's sharing: its sites, rules and homes.</summary>
-    /// <param name="before">The definition so far, which is shared.</param>
+    /// <param name="before">The current definition, which is shared.</param>
     /// <param name="wanted">A definition without <c>sites</c>; afterwards the completed one.</param>
-    /// <returns>Why it can't be; null when it can.</returns>
+    /// <returns>The validation error; null if it is valid.</returns>
     public static Fault? Complete(TableDefinition before, ref TableDefinition wanted)
     {
         wanted = wanted with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
@@ -30,12 +33,12 @@ internal static class SharingChange
     }
 
     /// <summary>
-    /// Keeps the columns' rules beyond the end of a sharing: uploads and the next sharing merge by them. Such a
-    /// definition needs state version 5, so a cluster that may still go back to 0.2.0 loses them.
+    /// Keeps the columns' merge rules after a sharing ends, because uploads and the next sharing merge by them. Such a
+    /// definition needs state version 5, so a cluster that may still be downgraded to 0.2.0 loses them.
     /// </summary>
     /// <param name="rows">A read view.</param>
-    /// <param name="before">The definition so far; null for a new table.</param>
-    /// <param name="after">The next one.</param>
+    /// <param name="before">The current definition; null for a new table.</param>
+    /// <param name="after">The new definition.</param>
     public static TableDefinition KeepRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
         if (before is not { Sites.IsEmpty: false }
@@ -55,12 +58,12 @@ internal static class SharingChange
         }
     }
 
-    /// <summary>Decides a change.</summary>
+    /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
     /// <param name="rows">A read view.</param>
-    /// <param name="known">The table so far; null for a new one.</param>
+    /// <param name="known">The current table; null for a new one.</param>
     /// <param name="isForced">Whether this site overrules one that is lost.</param>
-    /// <param name="after">The wanted definition, and then the one to store.</param>
-    /// <returns>Why it can't be; null when it can.</returns>
+    /// <param name="after">The requested definition, and afterwards the one to store.</param>
+    /// <returns>The validation error; null if it is valid.</returns>
     public static Fault? Decide(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
     {
         var (own, before) = (OwnSite.Read(rows)?.Name, known?.Definition);
@@ -105,7 +108,7 @@ internal static class SharingChange
         }
 
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-        // Who takes a lost site out still wants the others to be heard.
+        // Forcing a lost site out does not unblock the homes: this site must still catch up with the others.
         var isHeld = before.Sharing.IsHeld && !(isForced && isSame);
         after = after with
         {
@@ -117,7 +120,8 @@ internal static class SharingChange
             return null;
         }
 
-        // The site that overrules takes the table over, so the others can tell when the first one went on changing it.
+        // The overruling site becomes the owner, so that the others can detect it if the former owner kept changing the
+        // table.
         after = after with { Sites = [own, .. after.Sites.Remove(own)] };
         return isForced ? null : new Fault(
             "sites", $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true");

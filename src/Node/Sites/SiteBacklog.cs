@@ -3,7 +3,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>The history of this cluster that another site has not confirmed.</summary>
+/// <summary>
+/// The part of this cluster's history that another site has not confirmed yet, and that must be retained for it.
+/// </summary>
 /// <param name="Revisions">How many revisions it has.</param>
 /// <param name="Age">How old the oldest of them is.</param>
 internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)

@@ -7,12 +7,15 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Sends requests to other sites, with the tokens and certificates that they want.</summary>
+/// <summary>
+/// The HTTP client for requests to other sites. It adds the token and certificate that they require, and remembers
+/// which addresses have failed.
+/// </summary>
 /// <param name="options">The node's options.</param>
-/// <param name="time">Measures silence.</param>
+/// <param name="time">Measures timeouts.</param>
 internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisposable
 {
-    /// <summary>How long a site holds a request while it has nothing to tell.</summary>
+    /// <summary>How long a site holds a request open while it has no changes.</summary>
     public static readonly TimeSpan Poll = TimeSpan.FromSeconds(2);
 
     private const int LongestRefusal = 64 << 10;
@@ -25,7 +28,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         UseProxy = false,
         AllowAutoRedirect = false,
         ConnectTimeout = TimeSpan.FromSeconds(3),
-        // Names are resolved anew, and certificates checked anew.
+        // So that names are resolved and certificates are checked again.
         PooledConnectionLifetime = TimeSpan.FromMinutes(5),
         SslOptions =
         {
@@ -37,15 +40,17 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     private long _failures;
 
-    /// <summary>The address of a target at a node. The target stays as it is written, also its dots.</summary>
+    /// <summary>The URL of a target at a node. The target is not normalized, so dot segments stay.</summary>
     public static Uri At(Uri node, string target) =>
         new(node.GetLeftPart(UriPartial.Authority)
             + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
 
-    /// <summary>A site's addresses, with the one that failed last at the end: a node that hangs must not take every request with it.</summary>
+    /// <summary>
+    /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request.
+    /// </summary>
     public IEnumerable<Uri> AddressesOf(SiteRow site) => site.Urls.OrderBy(url => _failed.GetValueOrDefault(url));
 
-    /// <summary>Notes that an address failed.</summary>
+    /// <summary>Records that an address has failed.</summary>
     public void Avoid(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
 
     /// <summary>Sends a request.</summary>
@@ -60,14 +65,17 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         return _http.SendAsync(request, until, stop);
     }
 
-    /// <summary>Asks a site for a page of its changes.</summary>
+    /// <summary>Requests a page of changes from a site.</summary>
     /// <param name="own">This cluster.</param>
     /// <param name="site">The site's name.</param>
     /// <param name="url">One of its nodes.</param>
-    /// <param name="query">The page.</param>
-    /// <param name="silence">How long nothing may come. The whole answer has no limit: a long transaction on a slow link takes its time.</param>
-    /// <param name="body">Takes the answer, and has the changes that the result lacks.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="query">The query string that selects the page.</param>
+    /// <param name="silence">
+    /// How long the connection may be idle. The complete response has no limit, because a long transaction on a slow
+    /// link takes its time.
+    /// </param>
+    /// <param name="body">Takes ownership of the response, and streams the changes that the result lacks.</param>
+    /// <param name="stop">Cancels the request.</param>
     public async Task<SitePage> AskAsync(
         OwnSite own, string site, Uri url, string query, TimeSpan silence, PageBody body, CancellationToken stop)
     {
@@ -75,7 +83,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         using var request = new HttpRequestMessage(
             HttpMethod.Get,
             At(url, $"/v1/sites/{own.Name}/changes?id={SiteIds.Text(own.Id)}&lineage={SiteIds.Text(own.Lineage)}&{query}"));
-        // Older sites refuse a parameter that they don't know, and ignore this header.
+        // Older sites reject a parameter that they don't know, and ignore this header.
         var known = _heard.Of(site);
         request.Headers.TryAddWithoutValidation(
             "Accept", $"{SitePage.ContentType}; format={own.Format}; list={SiteIds.Text(known?.Id ?? 0)}");

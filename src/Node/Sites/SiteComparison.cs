@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Sites;
 /// <param name="Round">The comparison's number, which both sites share; 0 for the first copy.</param>
 /// <param name="Ended">When it ended, in microseconds since 1970; 0 while it runs.</param>
 /// <param name="Rows">The rows and tombstones that the other site has.</param>
-/// <param name="Repaired">Those of which this site lacked something, and has it now.</param>
+/// <param name="Repaired">Those that were missing or outdated here, and are now repaired.</param>
 /// <param name="Left">Those that still differ.</param>
 internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0)
 {
@@ -16,16 +16,16 @@ internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, l
 }
 
 /// <summary>
-/// Compares the tables of another site with those here, a page at a time, and merges what this site lacks. The other
-/// site does the same in the other direction.
+/// Anti-entropy between two sites: compares another site's tables with the local ones, a page at a time, and merges
+/// what this site lacks. The other site does the same in the other direction.
 /// </summary>
 /// <remarks>
-/// Each page is read at the revision that the link has reached, so writes that are on their way are no difference.
+/// Each page is read at the revision that the link has reached, so writes in flight don't count as differences.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="round">The comparison's number.</param>
-/// <param name="repaired">How many rows an earlier one had repaired when this one took its place.</param>
-/// <param name="goal">The other site's newest revision when the comparison was begun.</param>
+/// <param name="repaired">How many rows an earlier comparison had repaired when this one replaced it.</param>
+/// <param name="goal">The other site's newest revision when the comparison started.</param>
 internal sealed class SiteComparison(LocalSite local, long round, long repaired, long goal)
 {
     private const int MostBytes = 8 << 20;
@@ -38,16 +38,18 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// <summary>What it has found so far.</summary>
     public ComparedRows Found { get; private set; } = new(round, Repaired: repaired);
 
-    /// <summary>Whether the link has all that the site had at the beginning. An earlier page would lack rows.</summary>
+    /// <summary>
+    /// Whether the link has everything that the site had at the start. An earlier page would lack rows.
+    /// </summary>
     public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(goal, head.Revision);
 
-    /// <summary>Compares the next page. Behind the last one it notes the result in the site's row.</summary>
+    /// <summary>Compares the next page. After the last one, it stores the result in the site's row.</summary>
     /// <param name="own">This site.</param>
     /// <param name="site">The site's row, with the position up to which its changes are here.</param>
-    /// <param name="head">What the site said last.</param>
+    /// <param name="head">The site's latest head.</param>
     /// <param name="tables">The tables that the link follows.</param>
-    /// <param name="ask">Asks the site for a page.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="ask">Requests a page from the site.</param>
+    /// <param name="stop">Cancels the step.</param>
     /// <returns>Whether the comparison has ended.</returns>
     public async Task<bool> StepAsync(
         OwnSite own, SiteRow site, PageHead head, List<LinkedTable> tables, Func<string, Task<SitePage>> ask,
@@ -63,12 +65,13 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
         (_table, _after) = (table.Copy, table.Copy == _table ? _after : []);
         var query = TableTransfer.QueryOf(table.Here.Name, site.Position, _after);
+        // Compare hashes first, and fetch the rows only if they differ.
         var page = site.Format >= PageFormats.Second ? await ask($"{query}&digest=true") : null;
         var same = page is null ? null : CountIfSame(own, site, table.Here, page.Head);
         page = same is null ? await ask(query) : page!;
         if (page.Head.Next == 0 || page.Head.Site.Id != site.Id)
         {
-            // The link finds out what has happened there.
+            // The site has lost that history or has a new id. The link handles that.
             return false;
         }
 
@@ -100,7 +103,9 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         return false;
     }
 
-    /// <summary>How many rows the page has, if this site would tell the very same one; otherwise null.</summary>
+    /// <summary>
+    /// The number of rows in the page, if this site would send exactly the same page; otherwise null.
+    /// </summary>
     private int? CountIfSame(OwnSite own, SiteRow site, Table table, PageHead theirs)
     {
         using var rows = local.Store.Read();
@@ -118,7 +123,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         var (parts, lacking, count) = (new ChangeParts(MostBytes), new List<SharedRecord>(), 0);
         using (var rows = local.Store.Read())
         {
-            // Each site drops lost versions in its own time, so they are no difference.
+            // Each site drops lost versions on its own schedule, so they don't count as differences.
             var told = HeardChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
             foreach (var change in told)
             {

@@ -5,18 +5,24 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// The origins in the stamps of shared rows. The upper half is a hash of the site's name and the lower half is random. So a site never uses an
-/// origin twice, and versions from before a restore still show its name.
+/// Generates and formats origins: the ids with which a site stamps its writes to shared rows. The upper half is a hash
+/// of the site's name, and the lower half is random. So a site never uses an origin twice, and versions from before a
+/// restore still map to its name.
 /// </summary>
 internal static class SiteIds
 {
-    /// <summary>No random half has this bit, in any version.</summary>
+    /// <summary>A flag in a base origin. No version ever sets this bit in the random half.</summary>
     private const ulong WithRows = 1UL << 31;
 
-    /// <summary>The base origin of a new sharing. It tells all sites whether the table had rows then.</summary>
+    /// <summary>
+    /// Generates a base origin: the id of a new sharing of a table, which also stamps the rows that the table already
+    /// has. It tells all sites whether there were any.
+    /// </summary>
     public static ulong NewBase(string site, bool hasRows) => New(site) | (hasRows ? WithRows : 0);
 
-    /// <summary>Whether the sharing of a base origin began with rows. Versions before 0.4.0 do not say.</summary>
+    /// <summary>
+    /// Whether the sharing with this base origin started with rows. Versions before 0.4.0 don't record that.
+    /// </summary>
     public static bool BeganWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 
     public static ulong New(string site) =>

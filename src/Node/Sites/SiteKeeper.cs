@@ -8,16 +8,20 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Another site, as the leader knows it.</summary>
+/// <summary>The status of another site, as the leader knows it.</summary>
 /// <param name="Row">Its row.</param>
-/// <param name="Link">The way from there.</param>
-/// <param name="Backlog">The way to there.</param>
+/// <param name="Link">The replication from that site to this one.</param>
+/// <param name="Backlog">What that site has yet to confirm of this one's changes.</param>
 /// <param name="Tables">The tables that are shared with it.</param>
 /// <param name="Refused">Those of them that it does not share.</param>
 internal sealed record SiteStatus(
     SiteRow Row, LinkState Link, SiteBacklog Backlog, IReadOnlyList<string> Tables, IReadOnlyList<string> Refused);
 
-/// <summary>Keeps this site's identity and its links, on the node that leads. In a cluster that shares nothing it only looks.</summary>
+/// <summary>
+/// The service behind shared tables. On the leader it maintains this site's identity, runs a <see cref="SiteLink"/> to
+/// each other site, and runs the cleanup jobs for tombstones, lost versions and orphaned rows. In a cluster that shares
+/// nothing, it only polls.
+/// </summary>
 internal sealed class SiteKeeper : IAsyncDisposable
 {
     private static readonly TimeSpan _look = TimeSpan.FromSeconds(1);
@@ -38,7 +42,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
 
     /// <param name="local">This cluster.</param>
     /// <param name="options">The node's options.</param>
-    /// <param name="log">Told how the links are.</param>
+    /// <param name="log">Where the state of the links is reported.</param>
     public SiteKeeper(LocalSite local, NodeOptions options, ILogger log)
     {
         _local = local with { ToldBy = ToldBy, LeadsSince = () => Volatile.Read(ref _leadsSince) };
@@ -62,19 +66,19 @@ internal sealed class SiteKeeper : IAsyncDisposable
     /// <summary>The risks that an operator should know of.</summary>
     public SiteWarnings Warnings { get; }
 
-    /// <summary>What this node has told each site of its tables.</summary>
+    /// <summary>The list of tables that this node last sent to each site.</summary>
     public TableLists Told { get; } = new();
 
     /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
     public TimeSpan BacklogLimit => _options.SiteBacklog;
 
     /// <summary>
-    /// False until a restored site has its new id, and one that has started its <see cref="SpareOrigin"/>. Before
-    /// that, a write would claim to have seen what the site has lost.
+    /// Whether writes are safe. False until a restored site has its new id, and a cluster that has just started has its
+    /// <see cref="SpareOrigin"/>. Before that, a write would claim to have seen writes that the site has lost.
     /// </summary>
     public bool IsNamed => _named.Task.IsCompleted && _origin.IsSafe();
 
-    /// <summary>Whether this node keeps the links.</summary>
+    /// <summary>Whether this node is the leader, and so runs the links.</summary>
     public bool Leads => _local.Consensus.LedTerm != 0;
 
     /// <summary>Waits for <see cref="IsNamed"/>.</summary>
@@ -91,10 +95,16 @@ internal sealed class SiteKeeper : IAsyncDisposable
         return IsNamed;
     }
 
-    /// <summary>Has it look at the sites now.</summary>
-    public void Wake() => _ = _wake.CurrentCount == 0 && !_stop.IsCancellationRequested ? _wake.Release() : 0;
+    /// <summary>Makes it check the sites now.</summary>
+    public void Wake()
+    {
+        if (_wake.CurrentCount == 0 && !_stop.IsCancellationRequested)
+        {
+            _wake.Release();
+        }
+    }
 
-    /// <summary>Has this site and another one compare their rows anew.</summary>
+    /// <summary>Starts a new comparison of the rows of this site and another one.</summary>
     /// <returns>False when there is no such site.</returns>
     public bool Compare(IRowReader rows, string name)
     {
@@ -107,10 +117,10 @@ internal sealed class SiteKeeper : IAsyncDisposable
         return true;
     }
 
-    /// <summary>The state of the link to a site; null when this node keeps none.</summary>
+    /// <summary>The state of the link to a site; null when this node runs none.</summary>
     public LinkState? LinkOf(string site) => _links.TryGetValue(site, out var link) ? link.Link.State : null;
 
-    /// <summary>Tells how the other sites are.</summary>
+    /// <summary>Reports the status of the other sites.</summary>
     public List<SiteStatus> Survey(IRowReader rows)
     {
         var (sites, found) = (SiteRow.ReadAll(rows).Others, new List<SiteStatus>());
@@ -181,7 +191,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
             }
             catch (Exception ended) when (ended is LinkFault or OperationCanceledException)
             {
-                // The leadership ends, or a write failed: whoever leads tries again.
+                // The leadership is ending, or a write failed. The current or next leader tries again.
             }
             catch (StorageException failed)
             {
@@ -203,7 +213,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
             _id = OwnSite.Read(rows)?.Id;
         }
 
-        // What the links have heard under another id says nothing of what this site lacks now.
+        // If this site's id has changed, restart all links: their state says nothing about what it lacks now.
         await EndAsync(_id == before ? _links.Keys.Except(wanted) : _links.Keys);
         if (wanted.Length > 0 && FindNewFormat() is { } noting)
         {
@@ -253,7 +263,7 @@ internal sealed class SiteKeeper : IAsyncDisposable
         _ = _named.TrySetResult();
     }
 
-    /// <summary>The transaction that names a new or restored site; null when this one is as it should be.</summary>
+    /// <summary>The transaction that gives a new or restored site its id; null if none is needed.</summary>
     private Transaction? FindNewIdentity()
     {
         using var rows = _local.Store.Read();
@@ -271,7 +281,9 @@ internal sealed class SiteKeeper : IAsyncDisposable
         return naming with { Then = [.. naming.Then, .. suspensions] };
     }
 
-    /// <summary>The transaction that notes which pages this site takes; null when its row says that already.</summary>
+    /// <summary>
+    /// The transaction that records which page format this site accepts; null if its row is up to date.
+    /// </summary>
     private Transaction? FindNewFormat()
     {
         using var rows = _local.Store.Read();

@@ -1,15 +1,15 @@
 namespace RaftCluster.Node.Sites;
 
-/// <content>When the link compares the rows of both sites, between the pages that it follows.</content>
+/// <content>Schedules the comparisons of both sites' rows, one step between two pages of changes.</content>
 internal sealed partial class SiteLink
 {
     private SiteComparison? _comparison;
     private (long Ended, TimeSpan Took) _lastPage;
 
-    /// <summary>How long after one comparison the next begins.</summary>
+    /// <summary>How long after one comparison the next starts.</summary>
     public TimeSpan ComparisonPeriod { get; init; } = TimeSpan.FromHours(6);
 
-    /// <summary>The number of the last comparison that an operator has asked for; 0 for none.</summary>
+    /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
     public Func<long> AskedRound { get; init; } = static () => 0;
 
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
@@ -27,7 +27,7 @@ internal sealed partial class SiteLink
         site = site with { Position = head.Next - 1, Mark = head.Last };
         if (round > site.Round)
         {
-            // The other site reads the number in this row, and compares too.
+            // The other site learns the number from this row, and compares too.
             _ = await local.ApplyAsync(site with { Round = round }, default, [], stop);
             _isAtRest = false;
             return;
@@ -43,7 +43,7 @@ internal sealed partial class SiteLink
             return;
         }
 
-        // A comparison takes half of the link's time at most.
+        // A comparison uses at most half of the link's time.
         if (local.Time.GetElapsedTime(_lastPage.Ended) < _lastPage.Took)
         {
             return;

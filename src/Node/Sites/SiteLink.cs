@@ -5,17 +5,27 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Brings the changes of another site into this cluster, on the node that leads.</summary>
+/// <summary>
+/// Replicates another site's changes into this cluster, on the leader. Each step long-polls that site for the next page
+/// of its change log. It then checks that neither site was restored or rolled back, reconciles the table definitions,
+/// and copies any table that is not followed yet. Finally it applies the page together with the link's new position.
+/// After any error it retries with the site's next address.
+/// </summary>
 /// <param name="name">The site.</param>
 /// <param name="local">This cluster.</param>
-/// <param name="client">Asks the site.</param>
-/// <param name="log">Told when the link stops and goes on.</param>
+/// <param name="client">Sends requests to the site.</param>
+/// <param name="log">Where it is logged when the link stalls and resumes.</param>
 internal sealed partial class SiteLink(string name, LocalSite local, SiteClient client, ILogger log)
 {
-    /// <summary>A confirmation of so many revisions is stored for its own sake, so that their history can go.</summary>
+    /// <summary>
+    /// A confirmation of this many revisions is stored even without changes, so that their history can be compacted.
+    /// </summary>
     private const long WorthNoting = 1000;
 
-    /// <summary>While writes keep coming, they gather for so long. Few large entries cost less than many small ones.</summary>
+    /// <summary>
+    /// While writes keep coming, the link pauses this long to batch them. Few large entries cost less than many small
+    /// ones.
+    /// </summary>
     private static readonly TimeSpan _gather = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
@@ -24,6 +34,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private readonly HeardTables _tables = new(local);
     private readonly Queue<TimeSpan> _offsets = new();
     private readonly OwnHistory _history = new(local);
+    // The position in memory, which may be ahead of the stored one. It is valid while the site's row has the revision
+    // Row.
     private (long Row, long Next, bool Moved, long Noted, HistoryMark? Mark) _cursor;
     private (long Revision, long At) _goal;
     private TableTransfer? _copy;
@@ -32,10 +44,10 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private int _failures;
     private int _timeouts;
 
-    /// <summary>How it is. Safe from any thread.</summary>
+    /// <summary>The link's status. Safe to read from any thread.</summary>
     public LinkState State { get; private set; } = new(new LinkFault(LinkReason.Starting, "it was not contacted yet"), local.Time.GetTimestamp());
 
-    /// <summary>Runs while this node leads.</summary>
+    /// <summary>Runs while this node is the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
@@ -52,7 +64,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             }
             catch (Exception failed)
             {
-                // Nothing that another site answers may end the link, or the node.
+                // No response of another site may end the link, or the node.
                 var fault = LinkFault.Of(failed);
                 if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
                 {
@@ -98,6 +110,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 + "site");
         }
 
+        // Handle the tables that the other site no longer advertises, unless it was rolled back.
         if (!HistoryMark.Differ(_cursor.Mark, head.Before)
             && await new Departures(local).FollowAsync(own, site, head, stop))
         {
@@ -112,24 +125,25 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         if (head.Site.Format != site.Format)
         {
-            // A comparison tells both sites which of the earlier rows are on clients' leases.
+            // A comparison tells both sites which of the existing rows are on clients' leases.
             var compares = !site.Copied.IsEmpty && Math.Min(own.Format, head.Site.Format) >= PageFormats.Third;
             var round = compares ? Math.Max(site.Round, head.Round) + 1 : site.Round;
             _ = await local.ApplyAsync(site with { Format = head.Site.Format, Round = round }, default, [], stop);
             return;
         }
 
-        // Beside sites of 0.2.0 alone, the cluster can still go back to their version.
+        // While all other sites run 0.2.0, the cluster can still be downgraded to that version.
         if (own.Format > (own.Rules ?? 1) && site.Format >= PageFormats.Second && !head.Tables.IsEmpty)
         {
-            // Each format of pages comes with the rules of its number.
+            // Each page format comes with the rules of the same number.
             await local.TakeRulesAsync(own.Format, stop);
             return;
         }
 
         if (head.Revision < from - 1 || HistoryMark.Differ(_cursor.Mark, head.Before))
         {
-            // Only the stored position tells that site what it has lost. Behind it nothing came, so it counts again.
+            // Only the stored position tells that site what it has lost. No changes arrived after it, so resume from
+            // there.
             _cursor = default;
             throw new LinkFault(
                 LinkReason.OtherSite,
@@ -141,7 +155,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var (tables, problem) = await _tables.DefineAsync(own, site, head, stop);
         var copies = site.Copied.ToHashSet();
         var followed = tables.FindAll(table => copies.Contains(table.Copy));
-        // A table joins those that are followed at their revision, so that no transaction is cut between them.
+        // A new table is copied at the revision of those that are followed, so that no transaction is split between
+        // them.
         var missing = tables.Except(followed).Where(table => followed.Count == 0 || table.Told.Revision < from).ToList();
         if (missing.Count > 0)
         {
@@ -169,7 +184,10 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
     }
 
-    /// <summary>The site is new, or restored, or has dropped history that is missing here: all tables are to be compared.</summary>
+    /// <summary>
+    /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
+    /// tables are then copied again.
+    /// </summary>
     private async Task BeginAnewAsync(SiteRow site, PageHead head, CancellationToken stop)
     {
         if (!site.Copied.IsEmpty)
@@ -218,7 +236,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             State = State with { Copying = copy.Table };
             if (++pages > 2)
             {
-                // A page was checked and taken, so what held the link up is over.
+                // A page was checked and applied, so whatever stalled the link has ended.
                 Report(problem);
             }
 
@@ -240,10 +258,13 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             await heard.AddAsync(await body.ReadAsync(stop), stop);
         }
 
-        // The changes of a table that is not followed are skipped, so its copy must not count again.
+        // The changes of a table that is not followed are skipped, so its earlier copy is no longer valid.
         var copied = site.Copied.Select(copy => heard.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
         var (hasRows, moved) = (heard.Written.Count > 0, _cursor.Moved || head.Moved);
-        var isDue = (moved || head.Confirmed - site.Confirmed >= WorthNoting) && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
+        var isWorthStoring = moved || head.Confirmed - site.Confirmed >= WorthNoting;
+        var isDue = isWorthStoring
+            && !head.Tables.IsEmpty
+            && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
         if (hasRows || heard.IsAwaited || isDue || !copied.SequenceEqual(site.Copied))
         {
             site = await heard.Parts.ApplyFullAsync(local, site, heard.Written, stop);
@@ -269,7 +290,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var whole = State.Whole;
         if (State.Fault is null && toCopy is null && (behind == 0 || head.Next > _goal.Revision))
         {
-            // A link that never quite catches up has still all of an earlier moment.
+            // A link that never quite catches up still has everything as of an earlier moment.
             whole = behind == 0 ? now : Math.Max(whole, _goal.At);
             _goal = (head.Revision, now);
         }
@@ -286,7 +307,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         };
     }
 
-    /// <summary>Asks for a page of a copy, which is short enough to be read whole.</summary>
+    /// <summary>Requests a page of a table copy, which is short enough to be read at once.</summary>
     private async Task<SitePage> AskAsync(OwnSite own, SiteRow site, string query, CancellationToken stop)
     {
         using var body = new PageBody(int.MaxValue, local.Time);
@@ -296,7 +317,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private async Task<SitePage> AskAsync(
         OwnSite own, SiteRow site, string query, PageBody body, CancellationToken stop)
     {
-        // A huge transaction takes the other site long to read, so every fifth try is patient.
+        // The other site takes long to read a huge transaction, so every fifth attempt has a longer timeout.
         var silence = _timeouts % 5 == 4 ? _silence * 10 : _silence;
         var page = await client.AskAsync(own, name, site.Urls[_turn % site.Urls.Length], query, silence, body, stop);
         var head = page.Head;
@@ -312,10 +333,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it again; otherwise rename it");
         }
 
-        // An answer that was long on its way makes the clock look late, so the quickest of the last ones counts.
+        // A slow response makes the remote clock look late, so the fastest of the recent ones counts.
         var ahead = TimeSpan.FromMicroseconds(head.Clock - local.Now);
         _offsets.Enqueue(ahead);
-        _ = _offsets.Count > 4 && _offsets.TryDequeue(out _);
+        if (_offsets.Count > 4)
+        {
+            _offsets.Dequeue();
+        }
+
         State = State with
         {
             Heard = local.Time.GetTimestamp(),

@@ -6,14 +6,17 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Another cluster that tables are shared with, as its row in <c>$sites</c> says.</summary>
+/// <summary>
+/// Another site (a cluster that shares tables with this one), as stored in its row in <c>$sites</c>: its addresses, and
+/// how far the link has replicated it.
+/// </summary>
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
 /// <param name="Position">The revision of that cluster up to which its changes are here.</param>
-/// <param name="Copied">The tables whose earlier rows are here, too. Only these are followed.</param>
-/// <param name="Id">The id that its writes are stamped with; 0 before it was heard.</param>
-/// <param name="Lineage">Its first id, which a restore keeps; 0 before it was heard.</param>
-/// <param name="Confirmed">The revision of this cluster up to which it has said that it has the changes.</param>
-/// <param name="Format">The newest format of pages that it takes, as it said last.</param>
+/// <param name="Copied">The tables whose initial copy is complete. Only their changes are followed.</param>
+/// <param name="Id">The id that its writes are stamped with; 0 before its first response.</param>
+/// <param name="Lineage">Its first id, which a restore keeps; 0 before its first response.</param>
+/// <param name="Confirmed">The revision of this cluster up to which it has confirmed the changes.</param>
+/// <param name="Format">The newest page format that it accepts, as it last reported.</param>
 internal sealed record SiteRow(
     ImmutableArray<Uri> Urls,
     long Position,
@@ -25,25 +28,27 @@ internal sealed record SiteRow(
 {
     private const int MaximumFormerIds = 16;
 
-    /// <summary>Its transaction at <see cref="Position"/>; null when it has not said.</summary>
+    /// <summary>Its transaction at <see cref="Position"/>; null if it has not reported it.</summary>
     public HistoryMark? Mark { get; init; }
 
-    /// <summary>The number of the last comparison with it that has begun.</summary>
+    /// <summary>The number of the last comparison with it that has started.</summary>
     public long Round { get; init; }
 
     /// <summary>What the last comparison with it found; null for none.</summary>
     public ComparedRows? Compared { get; init; }
 
-    /// <summary>Its last ids before <see cref="Id"/>; null for none. Only a set-back site shows one again.</summary>
+    /// <summary>
+    /// Its most recent ids before <see cref="Id"/>; null for none. Only a site that was rolled back uses one again.
+    /// </summary>
     public ImmutableArray<ulong>? FormerIds { get; init; }
 
     /// <summary>
-    /// When it last had dropped changes that were missing here while shared rows had deadlines; null for never, or
-    /// once an operator has named this site.
+    /// When it last turned out to have compacted changes that were missing here, while shared rows had deadlines; null
+    /// for never, or once an operator has named this site.
     /// </summary>
     public long? GapTime { get; init; }
 
-    /// <summary>Whether this cluster was restored, and nobody has said yet that it may talk to that site.</summary>
+    /// <summary>Whether this cluster was restored, and no operator has permitted it to talk to that site yet.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsSuspended { get; init; }
 
@@ -56,8 +61,8 @@ internal sealed record SiteRow(
     public long Revision { get; set; }
 
     /// <summary>
-    /// Whether <see cref="Copied"/> stands in a row of its own. Each page writes this row, and seldom changes that
-    /// list.
+    /// Whether <see cref="Copied"/> is stored in a separate row. Every page writes the site's row, but seldom changes
+    /// that list.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCopiedApart { get; set; }
@@ -66,14 +71,14 @@ internal sealed record SiteRow(
     [JsonIgnore]
     public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfLeaderless;
 
-    /// <summary>The list that stands apart, as it is stored.</summary>
+    /// <summary>The separately stored list, as it was read.</summary>
     private ImmutableArray<CopiedTable> Stored { get; init; } = [];
 
-    /// <summary>The key of the row with the list that stands apart. No site can be called so.</summary>
+    /// <summary>The key of the row with the separate list. It is no valid site name.</summary>
     public static byte[] KeyOfCopied(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
 
-    /// <summary>Reads all of them.</summary>
-    /// <returns>This cluster's own name and id, null while it has none; and the others.</returns>
+    /// <summary>Reads all sites.</summary>
+    /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>
     public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows) => (
         OwnSite.Read(rows),
         [.. rows.Range(SystemTables.Sites, KeyRange.All, rows.Position.Revision).Where(
@@ -85,22 +90,22 @@ internal sealed record SiteRow(
             ? Of(rows, row)
             : null;
 
-    /// <summary>Whether the site has given up an id.</summary>
+    /// <summary>Whether the site has retired an id.</summary>
     public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;
 
-    /// <summary>The site under the id that it has now.</summary>
+    /// <summary>Returns a copy with the site's current id, and remembers the former one.</summary>
     public SiteRow WithId(ulong id) => Id == 0 || Id == id
         ? this with { Id = id }
         : this with { Id = id, FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)] };
 
-    /// <summary>Writes its row. A list that stands apart stays as it is.</summary>
+    /// <summary>Writes its row. A separately stored list stays as it is.</summary>
     public Operation ToPut() => new Operation.Put(
         SystemTables.Sites,
         Encoding.UTF8.GetBytes(Name),
         JsonSerializer.SerializeToUtf8Bytes(IsCopiedApart ? this with { Copied = [] } : this, SiteJson.Default.SiteRow),
         SystemTables.ContentType);
 
-    /// <summary>Writes its row, and the list that stands apart if that has changed.</summary>
+    /// <summary>Writes its row, and the separate list if that has changed.</summary>
     /// <returns>The site as it is stored then, and the writes.</returns>
     public (SiteRow Site, Operation[] Puts) ToPuts(bool isApart)
     {
@@ -115,7 +120,9 @@ internal sealed record SiteRow(
             [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfCopied(Name), list, SystemTables.ContentType)]);
     }
 
-    /// <summary>Holds while nobody has written the row since it was read: no other leader, and no operator.</summary>
+    /// <summary>
+    /// The condition that neither another leader nor an operator has written the row since it was read.
+    /// </summary>
     public Condition Unchanged() => Condition.OnNumber(SystemTables.Sites, Encoding.UTF8.GetBytes(Name), ConditionSubject.Revision, Comparison.Equal, Revision);
 
     private static SiteRow Of(IRowReader rows, Row row)
@@ -136,22 +143,33 @@ internal sealed record SiteRow(
     }
 }
 
-/// <summary>A table that was copied from a site. When either side begins to share it anew, the copy counts no longer.</summary>
+/// <summary>
+/// Records that a table's initial copy from a site is complete. It becomes invalid when either side starts a new
+/// sharing of the table.
+/// </summary>
 /// <param name="Table">Its name.</param>
-/// <param name="Here">The base origin of its sharing in this cluster.</param>
-/// <param name="There">The same in the other one.</param>
-/// <param name="Silent">What <paramref name="Here"/> was when the site stopped to tell of the table without a reason;
-/// otherwise 0.</param>
+/// <param name="Here">
+/// The id (base origin) of its sharing in this cluster; 0 if the table is no longer followed.
+/// </param>
+/// <param name="There">The id of its sharing at the other site.</param>
+/// <param name="Silent">
+/// The value of <paramref name="Here"/> when the site stopped advertising the table without a reason; otherwise 0.
+/// </param>
 internal sealed record CopiedTable(
     string Table, ulong Here, ulong There,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0);
 
-/// <summary>This cluster as the other sites know it.</summary>
+/// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Id">The id that its writes are stamped with.</param>
-/// <param name="Lineage">Its first id, which tells a restored site from another cluster of the same name.</param>
-/// <param name="Cluster">The id of the cluster that drew <paramref name="Id"/>. A restored cluster has another one, and draws anew.</param>
-/// <param name="Format">The newest format of pages that it takes.</param>
+/// <param name="Lineage">
+/// Its first id, which distinguishes a restored site from another cluster of the same name.
+/// </param>
+/// <param name="Cluster">
+/// The id of the cluster that generated <paramref name="Id"/>. A restored cluster has another one, and generates a new
+/// site id.
+/// </param>
+/// <param name="Format">The newest page format that it accepts.</param>
 internal sealed record OwnSite(
     string Name,
     ulong Id,
@@ -159,24 +177,28 @@ internal sealed record OwnSite(
     ulong Cluster = 0,
     byte Format = PageFormats.First)
 {
-    /// <summary>The rules by which its entries are applied; null for the first.</summary>
+    /// <summary>The version of the rules by which its entries are applied; null for the first.</summary>
     /// <remarks>From 2 on expiry belongs to versions, and from 3 on a client's lease does too.</remarks>
     public int? Rules { get; init; }
 
-    /// <summary>The <see cref="SpareOrigin"/> that stamps its writes in the place of its id; null for none.</summary>
+    /// <summary>The <see cref="SpareOrigin"/> that stamps its writes instead of its id; null for none.</summary>
     public ulong? Origin { get; init; }
 
-    /// <summary>When it last found that it was set back; null for never, or once an operator has named it.</summary>
+    /// <summary>
+    /// When it last detected that it was rolled back; null for never, or once an operator has named it.
+    /// </summary>
     public long? SetBackTime { get; init; }
 
-    /// <summary>The key of its row. No site can be called so.</summary>
+    /// <summary>The key of its row. It is no valid site name.</summary>
     public static ReadOnlySpan<byte> Key => "$own"u8;
 
     /// <summary>Reads it; null while this cluster has no name.</summary>
     public static OwnSite? Read(IRowReader rows) =>
         rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite) : null;
 
-    /// <summary>The identity that a cluster is to have under a name: the one so far, unless it is new, renamed or restored.</summary>
+    /// <summary>
+    /// The identity that a cluster should have under a name: the current one, unless it is new, renamed or restored.
+    /// </summary>
     public static OwnSite For(string name, ulong cluster, OwnSite? known)
     {
         var id = SiteIds.New(name);
@@ -191,7 +213,7 @@ internal sealed record OwnSite(
         return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
     }
 
-    /// <summary>Writes its row, unless somebody has written that since a view.</summary>
+    /// <summary>Writes its row, unless that was written since a read view was taken.</summary>
     public Transaction ToReplace(IRowReader rows)
     {
         var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;

@@ -2,7 +2,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>The tokens that this site shows to others: lines of a site's name and its token. The file is read for each request, so it may come or change later.</summary>
+/// <summary>
+/// The tokens with which this site authenticates at other sites, from a file with a site's name and its token on each
+/// line. The file is read for each request, so it may be created or changed later.
+/// </summary>
 /// <param name="file">The file; null for none.</param>
 internal sealed class SiteTokens(string? file)
 {

@@ -6,15 +6,17 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>Decides whose certificates count as other sites'.</summary>
-/// <param name="stated">The file of their CAs, which then count alone; null to trust the system's CAs and the cluster's own.</param>
+/// <summary>Validates the TLS certificates of other sites.</summary>
+/// <param name="stated">
+/// The file of their CAs, which are then the only trusted ones; null to trust the system's CAs and the cluster's own.
+/// </param>
 /// <param name="own">The file of this cluster's CAs; null for none.</param>
 internal sealed class SiteTrust(string? stated, string? own)
 {
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
-    /// <summary>Accepts a certificate. The files are read for each connection, so they may change.</summary>
-    /// <exception cref="LinkFault">It is not accepted. To answer false would hide the cause.</exception>
+    /// <summary>Validates a certificate. The files are read for each connection, so they may change.</summary>
+    /// <exception cref="LinkFault">It is not accepted. Returning false would hide the cause.</exception>
     public bool Accept(object connection, X509Certificate? shown, X509Chain? sent, SslPolicyErrors errors) =>
         Doubt(((SslStream)connection).TargetHostName, shown as X509Certificate2, sent, errors) is { } doubt ? throw new LinkFault(LinkReason.Tls, doubt) : shown is not null;
 

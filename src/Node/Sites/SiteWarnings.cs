@@ -4,17 +4,20 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Sites;
 
-/// <summary>A risk for the rows of shared tables, which stops no link.</summary>
-/// <param name="Kind">The risk in a word, for metrics.</param>
+/// <summary>A risk to the rows of shared tables that does not stop any link.</summary>
+/// <param name="Kind">The risk as a code, for metrics.</param>
 /// <param name="Site">The site that causes it.</param>
 /// <param name="Text">The risk, and what to do.</param>
 internal sealed record SiteWarning(string Kind, string Site, string Text);
 
-/// <summary>Finds the risks that only an operator can end or judge.</summary>
+/// <summary>
+/// Finds the risks to shared tables that only an operator can resolve or judge: an old version, a history that is ahead
+/// of its clock, a rollback, and a gap in replication.
+/// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
-/// <param name="period">For how long it warns of a past event that nobody dismisses.</param>
-/// <param name="log">Told when a risk appears.</param>
+/// <param name="period">How long it warns of a past event that is not dismissed.</param>
+/// <param name="log">Where a new risk is logged.</param>
 internal sealed partial class SiteWarnings(
     LocalSite local, Func<string, LinkState?> linkOf, TimeSpan period, ILogger log)
 {

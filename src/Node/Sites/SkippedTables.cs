@@ -4,7 +4,9 @@ namespace RaftCluster.Node.Sites;
 
 /// <summary>The tables that one of two sites shares with the other, and that a comparison had to leave out.</summary>
 /// <param name="Count">How many there are.</param>
-/// <param name="First">The first ones by name. Each page between the sites repeats them, so they are few.</param>
+/// <param name="First">
+/// The first ones by name. Every page between the sites repeats them, so only a few are listed.
+/// </param>
 internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> First)
 {
     private const int MostNamed = 10;
@@ -12,7 +14,7 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
     /// <summary>Finds them; null when there is none.</summary>
     /// <param name="local">This cluster.</param>
     /// <param name="own">This site.</param>
-    /// <param name="head">What the other site said last.</param>
+    /// <param name="head">The other site's latest head.</param>
     /// <param name="compared">The tables that were compared.</param>
     public static SkippedTables? Find(LocalSite local, OwnSite own, PageHead head, List<LinkedTable> compared)
     {
@@ -38,5 +40,5 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
 
 /// <summary>A table that a comparison left out.</summary>
 /// <param name="Table">Its name.</param>
-/// <param name="Why">The reason, in words that hold at both sites.</param>
+/// <param name="Why">The reason, worded so that it is true at both sites.</param>
 internal sealed record SkippedTable(string Table, string Why);

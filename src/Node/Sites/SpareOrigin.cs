@@ -4,16 +4,17 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Stamps this site's writes with a spare origin, from a start of the whole cluster until all other sites were heard.
+/// Makes this site stamp its writes with a spare origin (writer id), from a restart of the complete cluster until it
+/// has caught up with all other sites.
 /// </summary>
 /// <remarks>
-/// A stamp claims all earlier writes of its origin. A cluster that starts can't tell whether its folders were set
-/// back, and under its usual origin it would replace the writes that it has lost without a conflict.
+/// A stamp claims to supersede all earlier writes of its origin. A starting cluster can't tell whether its folders were
+/// rolled back, and under its usual origin it would replace the writes that it has lost without a conflict.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class SpareOrigin(LocalSite local)
 {
-    /// <summary>Each origin stays in the version vectors of its rows, so a site has only so many.</summary>
+    /// <summary>Each origin stays in the version vectors of its rows, so a site uses only this many.</summary>
     private const int MaximumSpares = 63;
 
     private readonly TaskCompletionSource _safe = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,7 +24,7 @@ internal sealed class SpareOrigin(LocalSite local)
     /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
     public Task Decided => _safe.Task;
 
-    /// <summary>Whether a write can't claim a lost one.</summary>
+    /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
     public bool IsSafe()
     {
         if (Decided.IsCompleted || local.Consensus.StateVersion < EntryFormats.OfSpareOrigin)
@@ -41,7 +42,7 @@ internal sealed class SpareOrigin(LocalSite local)
         return rows.SizeOf(SystemTables.Sites).Rows == 0;
     }
 
-    /// <summary>Takes a spare origin if this node is the first leader since the cluster has started.</summary>
+    /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
     public async Task TakeAsync(CancellationToken stop)
     {
         if (Decided.IsCompleted)
@@ -51,7 +52,7 @@ internal sealed class SpareOrigin(LocalSite local)
 
         if (local.Consensus.StateVersion >= EntryFormats.OfSpareOrigin)
         {
-            // The rows on disk may be older than the links.
+            // The rows on disk may be from before the links were added.
             await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
             if (FindTaking() is { } taking)
             {
@@ -62,9 +63,9 @@ internal sealed class SpareOrigin(LocalSite local)
         _ = _safe.TrySetResult();
     }
 
-    /// <summary>Goes back to the usual origin once no other site has a write that this one has lost.</summary>
-    /// <param name="settled">A site's last state of which everything is here; null for none.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
+    /// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
+    /// <param name="stop">Cancels the wait.</param>
     public async Task ReleaseAsync(Func<string, PageHead?> settled, CancellationToken stop)
     {
         Transaction release;
@@ -101,7 +102,7 @@ internal sealed class SpareOrigin(LocalSite local)
         return (own with { Origin = spare }).ToReplace(rows);
     }
 
-    /// <summary>Whether another leader has written since this node started. That one has decided.</summary>
+    /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>
     private bool HasClusterContinued(IRowReader rows) => rows.Position.Revision > _startRevision
         && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;
 }

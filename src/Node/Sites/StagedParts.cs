@@ -5,27 +5,30 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// The beginning of a long list of changes, which waits in <see cref="SystemTables.Staged"/> for the list's end.
+/// The first chunks of a list of changes that is too long for one log entry. They wait in
+/// <see cref="SystemTables.Staged"/> until the last chunk arrives, and the list is applied atomically.
 /// </summary>
-/// <param name="Count">How many parts it has.</param>
+/// <param name="Count">How many chunks are staged.</param>
 /// <param name="Weight">The bytes of the list as far as it is known, and of the rows that it replaces.</param>
 internal readonly record struct StagedParts(int Count, long Weight)
 {
-    /// <summary>The most bytes of changes in one entry.</summary>
+    /// <summary>The maximum bytes of changes in one entry.</summary>
     public const int Longest = 4 << 20;
 
-    /// <summary>The prefix of the keys of a site's parts.</summary>
+    /// <summary>The prefix of the keys of a site's chunks.</summary>
     public static byte[] PrefixOf(string site) => Encoding.UTF8.GetBytes($"{site}/");
 
-    /// <summary>Removes the parts that a link had staged.</summary>
+    /// <summary>Removes the chunks that a link has staged.</summary>
     public static Operation Drop(string site) =>
         new Operation.DeleteRange(SystemTables.Staged, PrefixOf(site), KeyRange.Prefix(PrefixOf(site)).End);
 
-    /// <summary>Whether a link has staged parts.</summary>
+    /// <summary>Whether a link has staged chunks.</summary>
     public static bool AreIn(IRowReader rows, string site) => rows.SizeOf(SystemTables.Staged).Rows > 0
         && rows.Range(SystemTables.Staged, KeyRange.Prefix(PrefixOf(site)), rows.Position.Revision).Any();
 
-    /// <summary>Stages the next part. It writes the site's row as it is, so parts of two attempts can't mix.</summary>
+    /// <summary>
+    /// Stages the next chunk. It also rewrites the site's row unchanged, so that the chunks of two attempts can't mix.
+    /// </summary>
     public Transaction ToNext(SiteRow site, ReadOnlyMemory<byte> part)
     {
         byte[] key = [.. PrefixOf(site.Name), (byte)(Count >> 7), (byte)(Count & 127)];

@@ -5,13 +5,14 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Holds back a table that has merged with nothing yet, where joining another site's table could bring deleted rows
-/// back. The other sites take nothing from such a table before it has joined theirs.
+/// Blocks a newly shared table from joining another site's table of the same name, if that could bring deleted rows
+/// back. The other sites accept nothing from such a table until it has joined theirs. An operator can override the
+/// block with <c>raftctl table join</c>.
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class TableAdmission(LocalSite local)
 {
-    /// <summary>Why the table here may not join the other one now; null when it may.</summary>
+    /// <summary>Why the local table may not join the other one now; null if it may.</summary>
     /// <param name="meeting">The two tables.</param>
     /// <param name="own">This site's name.</param>
     public string? Refuse(TableMeeting meeting, string own)
@@ -29,8 +30,8 @@ internal sealed class TableAdmission(LocalSite local)
         SiteNames.AreOfOneSite(origin, SiteNames.HashOf(site) << 32);
 
     /// <summary>
-    /// An unshared table has no tombstones and no stamps. So nobody can tell its rows from those that were deleted
-    /// since, nor its sums from those that the others have counted.
+    /// An unshared table has no tombstones and no stamps. So its rows can't be told from those that were deleted since,
+    /// nor its sums from those that the others have already counted.
     /// </summary>
     private string? RefuseOldRows(TableMeeting meeting, string own)
     {
@@ -48,13 +49,16 @@ internal sealed class TableAdmission(LocalSite local)
             return ShareAdvice.OfOldRows(meeting.Told.Name, hasSums);
         }
 
-        // Of two new tables, the one with old rows chooses. A site without rules can't note that it is a mere copy.
+        // Of two new tables, the one with old rows chooses. A site under the first rules can't record that its table is
+        // a mere copy.
         return there.IsNew && !here.MayJoin && HasOldRows(there, meeting.Teller, here) && local.Rules is not null
             ? ShareAdvice.OfNewcomer(meeting.Told.Name, meeting.Teller)
             : null;
     }
 
-    /// <summary>Whether a table began with rows, at a site that either lineage shows as a former member.</summary>
+    /// <summary>
+    /// Whether a table's sharing started with rows, at a site that either lineage shows as a former member.
+    /// </summary>
     private static bool HasOldRows(TableLineage table, string site, TableLineage other)
     {
         var knownToOther = other.Merged.Concat(other.Left.Select(static left => left.Base));
@@ -99,9 +103,9 @@ internal sealed class TableAdmission(LocalSite local)
     }
 }
 
-/// <summary>A table here, and the one of its name that another site shares.</summary>
+/// <summary>A local table, and the table of the same name that another site shares.</summary>
 /// <param name="Teller">The other site.</param>
-/// <param name="Told">What it says of its table.</param>
+/// <param name="Told">What it advertises about its table.</param>
 /// <param name="Mine">The definition here; null for none.</param>
 /// <param name="Theirs">The definition there.</param>
 /// <param name="Here">The lineage here.</param>

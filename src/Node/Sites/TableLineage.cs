@@ -9,20 +9,26 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Which table a name stands for at one site. A name alone does not say that: a site that was away or restored can
-/// still have a table that the others have dropped and made anew. The row outlives the table for that reason.
+/// Identifies which table a name refers to at one site. The name alone does not: a site that was away or restored can
+/// still have a table that the others have dropped and recreated. Each period in which a site shares a table (a
+/// sharing) has a random id, its base origin. Two sites have the same table if their lineages have one of those in
+/// common. The lineage's row outlives the table.
 /// </summary>
 /// <param name="Base">The base origin of the sharing that it describes.</param>
 /// <param name="Edition">The last edition of that sharing's definition.</param>
-/// <param name="Merged">The base origins of all sharings whose rows may be in it; empty until it meets one.</param>
-/// <param name="Left">The same of this site's earlier sharings of that name, each with the last edition.</param>
+/// <param name="Merged">
+/// The base origins of all sharings whose rows may be in the table; empty until it first merges with one.
+/// </param>
+/// <param name="Left">
+/// The base origins that were merged into this site's earlier sharings of that name, each with the last edition.
+/// </param>
 internal sealed record TableLineage(
     ulong Base, long Edition, ImmutableArray<ulong> Merged, ImmutableArray<OtherSharing> Left)
 {
-    /// <summary>Keeps the row short, whatever another site tells. One member in common is enough.</summary>
+    /// <summary>Keeps the row short, whatever another site sends. One base origin in common is enough.</summary>
     private const int MostKept = 1000;
 
-    /// <summary>The owner takes a site out in one edition, and lets it in again in another.</summary>
+    /// <summary>The owner removes a site in one edition, and adds it again in another.</summary>
     private const int EditionsToReturn = 2;
 
     /// <summary>Whether it has merged with nothing yet.</summary>
@@ -52,7 +58,9 @@ internal sealed record TableLineage(
         return table => texts.GetValueOrDefault(table);
     }
 
-    /// <summary>The lineage of a table's present sharing. The row of an earlier one says what was left.</summary>
+    /// <summary>
+    /// The lineage of a table's current sharing. If the row is of an earlier sharing, that counts as left.
+    /// </summary>
     /// <exception cref="JsonException">The text is no such row.</exception>
     public static TableLineage Of(string? text, TableSharing sharing)
     {
@@ -66,14 +74,14 @@ internal sealed record TableLineage(
         return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MostKept)]);
     }
 
-    /// <summary>Whether both stand for the same table.</summary>
+    /// <summary>Whether both refer to the same table.</summary>
     public bool IsSameTable(TableLineage other) => Members().Intersect(other.Members()).Any();
 
     /// <summary>Whether an earlier sharing of this site had merged with the other's table.</summary>
     public bool WasPartOf(TableLineage other) =>
         Left.Select(static left => left.Base).Intersect(other.Members()).Any();
 
-    /// <summary>Whether this site has left the other's table, and was not let in again.</summary>
+    /// <summary>Whether this site has left the other's table, and was not added again.</summary>
     /// <param name="other">The table at the other site.</param>
     /// <param name="follows">The base origin of this site that the other follows; 0 for none.</param>
     public bool HasLeft(TableLineage other, ulong follows)
@@ -87,7 +95,7 @@ internal sealed record TableLineage(
     public bool SeesReturnIn(TableLineage other) =>
         other.Members().Except(Members()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
 
-    /// <summary>The lineage once the other's rows may come.</summary>
+    /// <summary>The lineage after merging with the other's table.</summary>
     public TableLineage With(TableLineage other) =>
         this with { Merged = [.. Members().Union(other.Members()).Take(MostKept)], MayJoin = false };
 

@@ -4,8 +4,9 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// The list of tables in the last head between this node and each site, in one direction. With it a head holds only
-/// what has changed, so idle tables cost no bytes. When the two ends remember different lists, the head has all.
+/// Delta-encodes the list of tables in page heads, so that idle tables cost no bytes. Both the sender and the receiver
+/// cache the last list for each site, and a head then carries only what has changed. If they have cached different
+/// lists, it carries all tables.
 /// </summary>
 internal sealed class TableLists
 {
@@ -14,10 +15,10 @@ internal sealed class TableLists
     /// <summary>The last list of a site; null for none.</summary>
     public TableList? Of(string site) => _last.GetValueOrDefault(site);
 
-    /// <summary>Leaves out of a head what the asking site knows.</summary>
-    /// <param name="site">The site that asks.</param>
+    /// <summary>On the sender: removes from a head what the requesting site already has.</summary>
+    /// <param name="site">The requesting site.</param>
     /// <param name="known">The id of the list that it has.</param>
-    /// <param name="head">The whole head.</param>
+    /// <param name="head">The complete head.</param>
     public PageHead Shorten(string site, ulong known, PageHead head)
     {
         var (last, without) = (Of(site), head.Without ?? []);
@@ -40,11 +41,11 @@ internal sealed class TableLists
         };
     }
 
-    /// <summary>Puts back what a head leaves out.</summary>
-    /// <param name="site">The site that answers.</param>
-    /// <param name="known">The list that it was told; null for none.</param>
-    /// <param name="head">The head as it came.</param>
-    /// <exception cref="LinkFault">The head leaves out what was not known.</exception>
+    /// <summary>On the receiver: restores what a head leaves out.</summary>
+    /// <param name="site">The responding site.</param>
+    /// <param name="known">The list whose id was sent in the request; null for none.</param>
+    /// <param name="head">The head as it was received.</param>
+    /// <exception cref="LinkFault">The head is a delta, but no list is cached.</exception>
     public PageHead Complete(string site, TableList? known, PageHead head)
     {
         if (head.Gone is { } gone)
@@ -73,8 +74,8 @@ internal sealed class TableLists
     }
 }
 
-/// <summary>All that a head says of tables.</summary>
-/// <param name="Id">Tells it from the other lists of its site.</param>
+/// <summary>The part of a head that describes tables.</summary>
+/// <param name="Id">Distinguishes it from the other lists of its site.</param>
 /// <param name="Tables">The head's <see cref="PageHead.Tables"/>.</param>
 /// <param name="Without">Its <see cref="PageHead.Without"/>.</param>
 internal sealed record TableList(ulong Id, ImmutableArray<ToldTable> Tables, ImmutableArray<OtherSharing> Without);

@@ -4,11 +4,12 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Sites;
 
 /// <summary>
-/// Copies tables from another site, all as they were at one of its revisions. It keeps its place, so a link that broke goes on where it was.
+/// The initial copy of tables from another site, all as of one of its revisions. It remembers its position, so it
+/// resumes after a broken connection.
 /// </summary>
 /// <remarks>
-/// A table that is empty here fills page by page. For others the rows that differ are gathered and applied in one revision, so that readers
-/// see no part of a transaction without the rest.
+/// A table that is empty here is filled page by page. For others, the differing rows are collected and applied in one
+/// revision, so that readers never see only a part of a transaction.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="source">The other site's id.</param>
@@ -18,7 +19,9 @@ namespace RaftCluster.Node.Sites;
 internal sealed class TableTransfer(
     LocalSite local, ulong source, long revision, IReadOnlyList<CopiedTable> copies, int links)
 {
-    /// <summary>Differences beyond this size are applied in parts: one revision holds up all writes of the cluster.</summary>
+    /// <summary>
+    /// Differences beyond this size are applied in chunks, because one large revision delays all writes of the cluster.
+    /// </summary>
     private const int MostGathered = 32 << 20;
 
     private readonly ChangeParts _gathered =
@@ -36,10 +39,10 @@ internal sealed class TableTransfer(
     /// <summary>The table that is being copied.</summary>
     public string Table => copies[Math.Min(_table, copies.Count - 1)].Table;
 
-    /// <summary>Whether the other site dropped that revision before the copy was complete.</summary>
+    /// <summary>Whether the other site compacted that revision before the copy was complete.</summary>
     public bool IsOutrun { get; private set; }
 
-    /// <summary>Asks for the page of a table behind a place.</summary>
+    /// <summary>The query string for the page of a table after a position.</summary>
     public static string QueryOf(string table, long revision, byte[] after) => string.Create(
         CultureInfo.InvariantCulture,
         $"copy={table}&at={revision}&after={Uri.EscapeDataString(Convert.ToBase64String(after))}");
@@ -47,11 +50,14 @@ internal sealed class TableTransfer(
     /// <summary>Whether it copies these tables from this site.</summary>
     public bool IsOf(SiteRow site, IEnumerable<LinkedTable> tables) => site.Id == source && tables.Select(static table => table.Copy).SequenceEqual(copies);
 
-    /// <summary>Copies the rest, and notes the tables in the site's row. It ends early when the other site has dropped the revision.</summary>
+    /// <summary>
+    /// Copies the remaining pages, and records the tables as copied in the site's row. It ends early if the other site
+    /// has compacted the revision.
+    /// </summary>
     /// <param name="site">The site's row.</param>
     /// <param name="tables">The tables as they are defined now.</param>
-    /// <param name="ask">Asks the site for a page.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="ask">Requests a page from the site.</param>
+    /// <param name="stop">Cancels the copy.</param>
     public async Task RunAsync(SiteRow site, IReadOnlyList<LinkedTable> tables, Func<string, Task<SitePage>> ask, CancellationToken stop)
     {
         var here = tables.Select(static table => table.Here).ToList();
@@ -60,11 +66,11 @@ internal sealed class TableTransfer(
             _isFirst ??= here.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
         }
 
-        // A copy must go on whatever clients do, so they give way to it.
+        // The copy must make progress whatever clients do, so it takes its memory without waiting.
         using var memory = local.Transfers.Open();
         while (_table < copies.Count)
         {
-            // The next page comes while the last one is applied.
+            // Fetch the next page while the previous one is applied.
             var asked = ask(QueryOf(Table, revision, _after));
             await Task.WhenAll(asked, ApplyAsync());
             var page = await asked;

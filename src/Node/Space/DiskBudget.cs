@@ -3,23 +3,25 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Space;
 
 /// <summary>
-/// Shares a disk's room among the stores on it, so that their rewrites together leave the reserve alone.
+/// Divides a disk's free space among the stores on it, so that their rewrites together do not touch the reserve.
 /// </summary>
 public sealed class DiskBudget
 {
     private ImmutableArray<(Func<long> Working, Action<long> Limit)> _stores = [];
     private int _isGivingBack;
 
-    /// <summary>How many bytes all stores need beside the reserve.</summary>
+    /// <summary>The working space that all stores need in addition to the reserve, in bytes.</summary>
     public long Working => _stores.Sum(store => store.Working());
 
-    /// <summary>Counts a store in.</summary>
-    /// <param name="working">How many bytes it needs beside the reserve.</param>
-    /// <param name="limit">Told how many bytes its rewrites may take.</param>
+    /// <summary>Registers a store.</summary>
+    /// <param name="working">Returns the working space that it needs, in bytes.</param>
+    /// <param name="limit">Receives how many bytes its rewrites may use.</param>
     public void Add(Func<long> working, Action<long> limit) =>
         ImmutableInterlocked.Update(ref _stores, stores => stores.Add((working, limit)));
 
-    /// <summary>Tells each store its part: what the others don't need, or else its share by need.</summary>
+    /// <summary>
+    /// Sets each store's limit: what the others do not need, or if space is short, a share in proportion to its need.
+    /// </summary>
     /// <param name="room">The free bytes beyond the reserve.</param>
     public void Share(long room)
     {
@@ -32,9 +34,11 @@ public sealed class DiskBudget
         }
     }
 
-    /// <summary>Lets one store at a time give room back: each counts on all free bytes for that.</summary>
-    /// <param name="giveBack">Does it, and says whether all was done.</param>
-    /// <returns>What it said; null when another store is at it.</returns>
+    /// <summary>
+    /// Lets one store at a time reclaim space, because each assumes that it may use all free bytes for that.
+    /// </summary>
+    /// <param name="giveBack">Reclaims the space, and returns whether it finished.</param>
+    /// <returns>Its result; null if another store is reclaiming.</returns>
     public bool? TryGiveBack(Func<bool> giveBack)
     {
         if (Interlocked.Exchange(ref _isGivingBack, 1) == 1)

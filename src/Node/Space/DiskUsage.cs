@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Space;
 
-/// <summary>What a node's data folder takes, in bytes, by what it is.</summary>
+/// <summary>The size of a node's data folder in bytes, by kind of content.</summary>
 public sealed record DiskUsage
 {
     /// <summary>Segments of the log, and the term and vote.</summary>
@@ -12,16 +12,16 @@ public sealed record DiskUsage
     /// <summary>The rows with their history.</summary>
     public long Rows { get; init; }
 
-    /// <summary>The copy of the tables without a leader, with its log.</summary>
+    /// <summary>The replica of the tables without a leader, with its log.</summary>
     public long Copies { get; init; }
 
     /// <summary>
-    /// Snapshots: one that is being received, and what copies that are being sent hold alone. What a copy shares with the
-    /// rows, by hard links, counts there.
+    /// A snapshot that is being received, and the files that only outgoing snapshots have. Files that are hard links to
+    /// the rows' files count as rows.
     /// </summary>
     public long Snapshots { get; init; }
 
-    /// <summary>Logs and copies that were set aside as damaged, for people.</summary>
+    /// <summary>Damaged logs and stores that were moved aside for an operator to inspect.</summary>
     public long Aside { get; init; }
 
     /// <summary>The folder <c>backups</c>.</summary>

@@ -3,15 +3,15 @@ using RaftCluster.Node.Consensus.Snapshots;
 
 namespace RaftCluster.Node.Space;
 
-/// <summary>Adds up a data folder: a few folders, each without folders of its own.</summary>
+/// <summary>Measures a data folder, and attributes each subfolder to a kind in <see cref="DiskUsage"/>.</summary>
 internal static class FolderSizes
 {
-    /// <summary>The folder of the copy of the tables without a leader.</summary>
+    /// <summary>The folder of the replica of the tables without a leader.</summary>
     public const string CopiesName = "leaderless";
 
     private const string BackupsName = "backups";
 
-    /// <summary>Adds up. What vanishes on the way counts for nothing.</summary>
+    /// <summary>Measures the folder. Files that disappear meanwhile count as zero.</summary>
     /// <param name="data">The data folder.</param>
     /// <param name="rows">The name of the folder within it that holds the rows.</param>
     public static DiskUsage Of(string data, string rows)
@@ -27,7 +27,7 @@ internal static class FolderSizes
                 LogFolder.Name when files.Where(file => file.Name == LogFolder.Spare).Sum(file => file.Bytes) is var spare =>
                     usage with { Log = bytes - spare, Spare = spare },
                 _ when name == rows => usage with { Rows = bytes },
-                // The same name and length: a hard link to the rows' own.
+                // A file with the same name and length as one of the rows' is a hard link to it.
                 _ when name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal) =>
                     usage with { Snapshots = usage.Snapshots + files.Where(file => !held.Contains(file)).Sum(file => file.Bytes) },
                 _ when name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal) => usage with { Snapshots = usage.Snapshots + bytes },
@@ -77,7 +77,7 @@ internal static class FolderSizes
         }
         catch (DirectoryNotFoundException)
         {
-            // A copy that was sent, or rows that were switched.
+            // The folder was removed: a snapshot was sent, or the rows were replaced.
         }
 
         return files;

@@ -3,23 +3,26 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Space;
 
 /// <summary>
-/// The room of a node: looks at its disk all the time, for that costs a system call, and adds up its folder when somebody
-/// asks, at most once in a while.
+/// Monitors a node's disk space. It polls the free space frequently, because that costs only a system call, and
+/// measures the data folder on demand, with a short cache.
 /// </summary>
 /// <remarks>
-/// The reserve is room that is left free, not a file that takes it. What a delete needs is there without one: the log has
-/// its next segment taken from the disk ahead, and is cut and its segments used again once the disk is low. A file would
-/// take the room from everybody at all times, and give it to whoever fills the disk the moment it is let go.
+/// The reserve is space that is left free, not a file that occupies it. Deletes work without such a file: the log
+/// preallocates its next segment, and on a low disk it is truncated and its segments are reused. A file would take the
+/// space from everybody at all times, and once it is deleted, whatever fills the disk would take that space too.
 /// </remarks>
 public sealed partial class NodeSpace : IAsyncDisposable
 {
-    /// <summary>How often the disk is looked at when nobody asks.</summary>
+    /// <summary>How often the disk is polled in the background.</summary>
     public static readonly TimeSpan Period = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How old the last look may be for who writes: what is written meanwhile at full speed is a fraction of the least reserve.</summary>
+    /// <summary>
+    /// The maximum age of the last poll before a write. What can be written in that time is a fraction of the smallest
+    /// reserve.
+    /// </summary>
     public static readonly TimeSpan Fresh = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How old the sizes may be that are shown.</summary>
+    /// <summary>How long the measured size of the data folder is cached.</summary>
     public static readonly TimeSpan Keep = TimeSpan.FromSeconds(2);
 
     private readonly IVolume _volume;
@@ -37,14 +40,14 @@ public sealed partial class NodeSpace : IAsyncDisposable
     private Task<DiskUsage>? _usage;
     private long _usageAt;
 
-    /// <summary>Begins to look.</summary>
+    /// <summary>Starts polling.</summary>
     /// <param name="node">The node's id.</param>
     /// <param name="folder">Its data folder, as a full path.</param>
     /// <param name="rows">The name of the folder in it that holds the rows now.</param>
     /// <param name="reserve">How many bytes are to stay free; null for <see cref="Reserve.Default"/>.</param>
     /// <param name="volume">The disk it is on.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="logger">Where it says that the disk is low, and that it no longer is.</param>
+    /// <param name="logger">Gets a message when the disk becomes low, and when it recovers.</param>
     public NodeSpace(string node, string folder, Func<string> rows, long? reserve, IVolume volume, TimeProvider time, ILogger logger)
     {
         (Node, Folder, _rows, _stated, _volume, _time, _logger) = (node, folder, rows, reserve, volume, time, logger);
@@ -59,15 +62,15 @@ public sealed partial class NodeSpace : IAsyncDisposable
     /// <summary>The data folder.</summary>
     public string Folder { get; }
 
-    /// <summary>The room as it was at the last look.</summary>
+    /// <summary>The disk space at the last poll.</summary>
     public Room Room => Volatile.Read(ref _room);
 
-    /// <summary>The stores on the disk. Each look asks what they need, and tells them what they may take.</summary>
+    /// <summary>The stores on the disk. Each poll reads their needs and sets their limits.</summary>
     public DiskBudget Budget { get; } = new();
 
     private TimeSpan Age => _time.GetElapsedTime(Interlocked.Read(ref _lookedAt));
 
-    /// <summary>The room as it was within <see cref="Fresh"/>, for who is about to write.</summary>
+    /// <summary>The disk space, no older than <see cref="Fresh"/>, for a caller that is about to write.</summary>
     public Room Look()
     {
         if (Age >= Fresh)
@@ -78,7 +81,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         return Room;
     }
 
-    /// <summary>The room as it is now.</summary>
+    /// <summary>Polls the disk space now.</summary>
     public Room LookNow()
     {
         LookOnce(TimeSpan.Zero);
@@ -86,8 +89,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     }
 
     /// <summary>
-    /// What the data folder takes, as it was within <see cref="Keep"/>. Whoever asks first after that has it added up, and
-    /// all who ask meanwhile wait for the same sum.
+    /// The size of the data folder, no older than <see cref="Keep"/>. Concurrent callers share one measurement.
     /// </summary>
     public Task<DiskUsage> UsageAsync(CancellationToken cancellation)
     {
@@ -126,7 +128,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         {
             if (Age < whenAsOldAs)
             {
-                return; // Somebody looked while this one waited for its turn.
+                return; // Another thread polled while this one waited for the lock.
             }
 
             LookAlone();
@@ -147,7 +149,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         }
         catch (IOException failed)
         {
-            // The last look counts on; whoever writes meets the disk's own error.
+            // The last result stays in effect. A writer gets the disk's own error.
             if (!_unread)
             {
                 LogUnread(_logger, Folder, failed.Message);

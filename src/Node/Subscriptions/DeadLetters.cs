@@ -11,11 +11,11 @@ namespace RaftCluster.Node.Subscriptions;
 /// <param name="Revision">The revision of its change.</param>
 /// <param name="Position">Its position there.</param>
 /// <param name="Time">The time of the change, in microseconds since 1970 (UTC).</param>
-/// <param name="Lane">The number of the events with which it keeps an order.</param>
+/// <param name="Lane">Its lane. Events of one lane are delivered in order.</param>
 /// <param name="Bytes">The length of its change's JSON.</param>
-/// <param name="At">When it was given up.</param>
+/// <param name="At">When it became a dead letter.</param>
 /// <param name="Attempts">How many attempts have failed.</param>
-/// <param name="Why">Why the last one did.</param>
+/// <param name="Why">Why the last attempt failed.</param>
 internal sealed record DeadLetter(
     long Revision, long Position, long Time, ulong Lane, int Bytes, DateTimeOffset At, int Attempts, string Why)
 {
@@ -24,13 +24,16 @@ internal sealed record DeadLetter(
     public EventFacts Facts() => new(Time, Op: "", Table: "", Key: [], Site: null, Lane);
 }
 
-/// <summary>The rows of <see cref="SystemTables.Dead"/>: one for each letter, and its change in pieces.</summary>
+/// <summary>
+/// Reads and writes the rows of <see cref="SystemTables.Dead"/>. A dead letter has one row for its metadata, and its
+/// change in further rows.
+/// </summary>
 internal static class DeadLetters
 {
-    /// <summary>With so many letters a subscription pauses.</summary>
+    /// <summary>With this many letters, a subscription pauses.</summary>
     public const int Most = 10_000;
 
-    /// <summary>With letters of so many bytes it pauses too.</summary>
+    /// <summary>With this many bytes of letters, it pauses too.</summary>
     public const long MostBytes = 256L << 20;
 
     /// <summary>The longest piece of a change.</summary>
@@ -39,7 +42,7 @@ internal static class DeadLetters
     /// <summary>A subscription's letters in the order of their changes.</summary>
     /// <param name="rows">A view.</param>
     /// <param name="name">The subscription.</param>
-    /// <param name="from">The first place that counts.</param>
+    /// <param name="from">The first event to include.</param>
     public static IEnumerable<DeadLetter> Read(IRowReader rows, string name, EventPlace from = default)
     {
         var keys = RangeOf($"{name}/letters/") with { Start = LetterKey(name, from) };

@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>The ids of one subscription's events: revision, position, and a mark.</summary>
+/// <summary>
+/// Formats and parses the ids of one subscription's events: revision, position, and a mark that identifies the
+/// subscription and the history.
+/// </summary>
 internal sealed class EventIds
 {
     private const int ShortMark = 4;
@@ -28,7 +31,7 @@ internal sealed class EventIds
     }
 
     /// <summary>Reads an id of any subscription.</summary>
-    /// <returns>What is wrong with its form; null when nothing is.</returns>
+    /// <returns>The validation error, or null.</returns>
     public static string? Parse(string id, out EventPlace place)
     {
         place = default;
@@ -47,7 +50,7 @@ internal sealed class EventIds
         string.Create(CultureInfo.InvariantCulture, $"{place.Revision}-{place.Position}-{_mark}");
 
     /// <summary>Reads an id of this subscription.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The validation error, or null.</returns>
     public string? Read(string id, out EventPlace place)
     {
         if (Parse(id, out place) is { } malformed)

@@ -4,23 +4,26 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>Where an <see cref="EventReader"/> puts what it finds.</summary>
+/// <summary>Receives the events that an <see cref="EventReader"/> finds.</summary>
 internal interface IEventSink
 {
     /// <summary>Whether it has enough for now.</summary>
     bool IsFull { get; }
 
-    /// <summary>The first place that it cares about.</summary>
+    /// <summary>The position of the first event that it needs.</summary>
     EventPlace Wanted { get; }
 
-    /// <summary>Takes the next event.</summary>
+    /// <summary>Receives the next event.</summary>
     void Add(EventPlace place, EventFacts facts);
 
-    /// <summary>There are no more events before a place.</summary>
+    /// <summary>Reports that there are no more events before a position.</summary>
     void ReadUpTo(EventPlace place);
 }
 
-/// <summary>Reads a subscription's events in slices: all rows if it begins so, then changes. For one thread.</summary>
+/// <summary>
+/// Reads a subscription's events in slices: first all rows, if the subscription starts with them, and then the changes.
+/// Not thread-safe.
+/// </summary>
 internal sealed class EventReader : IChangeReceiver, IDisposable
 {
     private const int BytesInSlice = 4 << 20;
@@ -34,18 +37,18 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private readonly Func<IRowReader> _openView;
     private IRowReader? _view;
 
-    // The last slice ended before a change that the filter can't judge. The subscription pauses until it is changed.
+    // The last slice ended before a change that the filter can't evaluate. The subscription pauses until it is changed.
     private bool _isBlocked;
 
-    // The next row's place while the rows are read, and the tables and keys that are left.
+    // While the initial rows are read: the next row's position, and the remaining tables and keys.
     private EventPlace? _row;
     private Queue<string>? _tables;
     private KeyRange _rest;
 
     /// <param name="definition">The subscription.</param>
-    /// <param name="saved">Where it stands.</param>
+    /// <param name="saved">Its saved progress.</param>
     /// <param name="node">The node's changes and definitions.</param>
-    /// <param name="sink">Takes the events.</param>
+    /// <param name="sink">Receives the events.</param>
     /// <param name="wake">Called when there may be more.</param>
     public EventReader(
         SubscriptionDefinition definition, SubscriptionProgress saved, SubscriptionServices node, IEventSink sink,
@@ -73,7 +76,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     bool IChangeReceiver.LacksRoom => _isBlocked;
 
     /// <summary>Reads a slice.</summary>
-    /// <param name="awaited">A revision that must be read now, even if the hub has not come to it yet.</param>
+    /// <param name="awaited">A revision that must be read now, even if the hub has not reached it yet.</param>
     /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
     /// <returns>Whether more can be read at once.</returns>
     public async ValueTask<bool> ReadAsync(long awaited, CancellationToken cancellation)

@@ -12,18 +12,20 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
-/// Makes the JSON of events from the history, or from dead letters. It gives null for an event that is gone, and for
-/// one that has no room. For one thread.
+/// Renders the JSON of events from the history, or from dead letters. It returns null for an event that was compacted,
+/// and for one that gets no memory. Not thread-safe.
 /// </summary>
 /// <param name="name">The subscription.</param>
 /// <param name="ids">Makes their ids.</param>
 /// <param name="rows">The view to read in.</param>
 /// <param name="tables">The node's definitions.</param>
-/// <param name="memory">Grows by the memory of all that it makes.</param>
+/// <param name="memory">The reservation, which grows with all that is rendered.</param>
 internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, Definitions tables, Reservation memory)
     : IDisposable
 {
-    /// <summary>Events up to this length in all need no reservation: their request takes about as much.</summary>
+    /// <summary>
+    /// Events up to this total length need no reservation, because their request takes about as much.
+    /// </summary>
     private const int Tiny = 8 << 10;
 
     /// <summary>An event is in memory by itself, and again in the body of a push or in an entry.</summary>
@@ -39,7 +41,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     private readonly ArrayBufferWriter<byte> _short = new();
     private readonly RowShaper _shaper = new(tables);
 
-    /// <summary>The length of all that it has made.</summary>
+    /// <summary>The total length of all that it has rendered.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>The reservation that the last event needed and did not get; 0 when it got it.</summary>
@@ -49,7 +51,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     public static bool Has(IRowReader rows, long revision) =>
         revision > 0 && Math.Max(1, revision - 1) >= rows.OldestRevision;
 
-    /// <summary>A change as the feed shows it.</summary>
+    /// <summary>A change in the feed's format.</summary>
     public byte[]? ChangeOf(PendingEvent pending) => Compose("{", pending);
 
     /// <summary>An event for its next attempt.</summary>
@@ -72,7 +74,9 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
-    /// <summary>A dead letter has its row's name only in its change, since a key may be long.</summary>
+    /// <summary>
+    /// Fills in the row's table and key, which a dead letter has only in its change, because a key may be long.
+    /// </summary>
     private static EventFacts Complete(EventFacts facts, EventParts parts) => facts with
     {
         Op = Encoding.UTF8.GetString(parts.Operation),
@@ -82,7 +86,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
             : JsonElement.Parse(parts.Key64).GetBytesFromBase64(),
     };
 
-    /// <summary>An event's own members, which come before those of its change.</summary>
+    /// <summary>The event's own fields, which come before those of its change.</summary>
     private string HeadOf(EventPlace place, long time, int attempt)
     {
         var at = UnixTime.FromMicroseconds(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
@@ -118,8 +122,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     private byte[]? Compose(string head, DeadLetter letter) =>
         Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.Place(), output));
 
-    /// <param name="head">What takes the place of the change's opening brace.</param>
-    /// <param name="stored">The length of what the change is made of.</param>
+    /// <param name="head">The text that replaces the change's opening brace.</param>
+    /// <param name="stored">The stored length of the change's key and rows.</param>
     /// <param name="write">Writes the change.</param>
     private byte[]? Compose(string head, int stored, Action<IBufferWriter<byte>> write)
     {
@@ -155,7 +159,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         return json;
     }
 
-    /// <summary>Reserves for the longest event that rows of a length can become.</summary>
+    /// <summary>Reserves memory for the longest event that rows of this length can become.</summary>
     private bool TryReserve(long stored)
     {
         // The first event must get through on any node. Further ones only make the batch longer.
@@ -166,11 +170,11 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     }
 
     /// <summary>
-    /// No reservation counts as more than the pool, so that the longest event does not overdraw others.
+    /// A reservation is capped at the pool's size, so that a very long event does not overdraw other pools.
     /// </summary>
     private long CostOf(long bytes) => bytes <= Tiny ? 0 : Math.Min(Copies * bytes, memory.Pool.Maximum);
 
-    /// <summary>Copies each piece to its place in an array. Without an array it only counts.</summary>
+    /// <summary>Copies each piece to its offset in an array. Without an array it only counts.</summary>
     private sealed class PieceWriter(byte[]? target, int start) : IBufferWriter<byte>
     {
         private byte[] _piece = new byte[Short];

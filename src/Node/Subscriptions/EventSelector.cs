@@ -9,7 +9,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
-/// Decides which changes are a subscription's events, and which events keep an order. For one thread.
+/// Decides which changes are events of a subscription, and assigns each event its lane. Events of one lane are
+/// delivered in order. Not thread-safe.
 /// </summary>
 /// <param name="definition">The subscription.</param>
 /// <param name="tables">The node's definitions.</param>
@@ -30,8 +31,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private bool ReadsRows => !definition.Where.IsEmpty || _changed.Length > 0 || _by is not null;
 
     /// <summary>
-    /// Whether the rows of a revision can be judged. They can't when the table had lost a column that the subscription
-    /// names, and lacks it still: a filter would then drop every event.
+    /// Whether the filter can evaluate the rows of a revision. It can't when the table had lost a column that the
+    /// subscription names, and still lacks it: the filter would then drop every event.
     /// </summary>
     public bool CanJudge(Func<IRowReader> view, long revision)
     {
@@ -47,9 +48,9 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             || definition.CheckColumns(now.Definition) is null;
     }
 
-    /// <summary>The event of the change that a walk stands on; null when it is none.</summary>
-    /// <param name="change">The walk.</param>
-    /// <param name="rows">Gives a view that is not older than the walk's.</param>
+    /// <summary>The event for the iterator's current change; null when the change is filtered out.</summary>
+    /// <param name="change">The iterator.</param>
+    /// <param name="rows">Returns a view that is not older than the iterator's.</param>
     public EventFacts? Select(IChangeWalk change, Func<IRowReader> rows)
     {
         if (change.Table[0] == '$')
@@ -80,7 +81,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             : new EventFacts(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value);
     }
 
-    /// <summary>The event of a row as it stands at a revision; null when it is none.</summary>
+    /// <summary>The event for a row's state at a revision; null when the row is filtered out.</summary>
     public EventFacts? Select(IRowReader rows, string table, Row row, long revision, long time)
     {
         var lane = (ulong?)LaneOf(Encoding.UTF8.GetBytes(table), row.Key.Span);
@@ -156,7 +157,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return;
         }
 
-        // The cache has one definition of a table. Asking it for an older one at each change would parse both anew.
+        // The cache has one definition of a table. Requesting an older one for each change would parse both again.
         var at = Math.Max(revision, rows.OldestRevision);
         var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
         if (_bound.Revision != defined)

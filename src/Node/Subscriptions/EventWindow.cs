@@ -3,15 +3,16 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
-/// The unfinished events that the leader has read. The rest of a backlog stays in the change log, so memory does not
-/// grow with it. For one thread.
+/// The unfinished events of a subscription that the leader has in memory. The rest of a backlog stays in the change
+/// log, so memory does not grow with it. Events are ordered in lanes, by default one for each key. A blocked lane can
+/// be parked: its backlog is dropped from the window and read again later. Not thread-safe.
 /// </summary>
 internal sealed class EventWindow
 {
-    /// <summary>The most unfinished events that are read from the change log.</summary>
+    /// <summary>The maximum number of unfinished events that are read from the change log.</summary>
     public const int MostEvents = 10_000;
 
-    /// <summary>The most memory that they take.</summary>
+    /// <summary>The maximum memory for them.</summary>
     public const int MostBytes = 8 << 20;
 
     /// <summary>About how much memory an event takes with its lane, besides its key.</summary>
@@ -24,7 +25,7 @@ internal sealed class EventWindow
 
     private const int ParkedLaneBytes = 64;
 
-    /// <summary>With so many ready events, nobody needs more to be read.</summary>
+    /// <summary>With this many ready events, no more need to be read.</summary>
     private const int EnoughReady = 2000;
 
     private readonly SortedDictionary<EventPlace, PendingEvent> _changes = [];
@@ -35,12 +36,12 @@ internal sealed class EventWindow
     // The saved events that a new leader has yet to find in the change log.
     private readonly Queue<PendingEvent> _sought = new();
 
-    // Every event before this place was read or parked. Every event that was ever handed out is before the second.
+    // Every event before _read was read or parked. Every event that was ever handed out is before _touched.
     private EventPlace _read;
     private EventPlace _touched;
     private long _eventBytes;
 
-    /// <summary>Goes on from saved progress.</summary>
+    /// <summary>Resumes from saved progress.</summary>
     /// <param name="saved">The progress.</param>
     /// <param name="laneRule">The definition's <see cref="SubscriptionDefinition.LaneRule"/>.</param>
     /// <param name="budget">Its part of the node's memory; null for no limit but its own.</param>
@@ -76,10 +77,12 @@ internal sealed class EventWindow
 
     public IReadOnlyCollection<PendingEvent> Letters => _letters.Values;
 
-    /// <summary>Whether somebody takes its events. Then it gets more of the node's memory.</summary>
+    /// <summary>Whether its events are being consumed. It then gets more of the node's memory.</summary>
     public bool HasConsumers { get; set; }
 
-    /// <summary>Whether it has forgotten saved progress for lack of memory. Finished events then come again.</summary>
+    /// <summary>
+    /// Whether it has discarded saved progress for lack of memory. Finished events are then delivered again.
+    /// </summary>
     public bool HasForgotten { get; private set; }
 
     /// <summary>How much memory it takes.</summary>
@@ -90,10 +93,10 @@ internal sealed class EventWindow
 
     public bool IsFull => IsLoaded && (IsAtLimit || Lanes.Ready >= EnoughReady);
 
-    /// <summary>Whether <see cref="BeginRefill"/> has a lane to look at.</summary>
+    /// <summary>Whether <see cref="BeginRefill"/> has a lane to check.</summary>
     public bool MayNeedRefill => IsLoaded && Parked is { HasCandidates: true, IsRefilling: false };
 
-    /// <summary>The first place that is of interest in the change log.</summary>
+    /// <summary>The first position that it needs from the change log.</summary>
     public EventPlace Wanted => _sought.TryPeek(out var first) ? first.Place : _read;
 
     /// <summary>The oldest change that it holds; null for none.</summary>
@@ -109,10 +112,10 @@ internal sealed class EventWindow
     public PendingEvent? Find(EventPlace place) =>
         _changes.GetValueOrDefault(place) ?? _letters.GetValueOrDefault(place);
 
-    /// <summary>Whether an event at this place can have been handed out.</summary>
+    /// <summary>Whether an event at this position can have been handed out.</summary>
     public bool HasPassed(EventPlace place) => place < _read;
 
-    /// <summary>Takes the next event of the change log, unless it is finished already or its lane is parked.</summary>
+    /// <summary>Adds the next event of the change log, unless it is already finished or its lane is parked.</summary>
     public void Add(EventPlace place, EventFacts facts)
     {
         ReadUpTo(place);
@@ -134,7 +137,10 @@ internal sealed class EventWindow
         _read = EventPlace.Max(_read, place.Next);
     }
 
-    /// <summary>There are no more events before a place. A changed filter may have left out saved ones.</summary>
+    /// <summary>
+    /// Records that there are no more events before a position. Saved events before it are finished, because a changed
+    /// filter has left them out.
+    /// </summary>
     public void ReadUpTo(EventPlace place)
     {
         while (_sought.TryPeek(out var sought) && sought.Place < place)
@@ -145,7 +151,9 @@ internal sealed class EventWindow
         _read = EventPlace.Max(_read, place);
     }
 
-    /// <summary>Makes room when it is at its limit, by parking the lanes that wait for their first event.</summary>
+    /// <summary>
+    /// Frees memory when the window is at its limit, by parking the lanes that wait for their first event.
+    /// </summary>
     public void ParkBlockedLanes()
     {
         if (!IsLoaded || !IsAtLimit)
@@ -172,7 +180,7 @@ internal sealed class EventWindow
     /// <returns>Where to read from; null when there is none.</returns>
     public EventPlace? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
 
-    /// <summary>Takes an event that was read again for the parked lanes.</summary>
+    /// <summary>Adds an event that was read again for the parked lanes.</summary>
     public void Refill(EventPlace place, EventFacts facts)
     {
         RefilledUpTo(place);
@@ -191,17 +199,17 @@ internal sealed class EventWindow
         RefilledUpTo(place.Next);
     }
 
-    /// <summary>The parked lanes that are refilled have no more events before a place.</summary>
+    /// <summary>Records that the lanes being refilled have no more events before a position.</summary>
     public void RefilledUpTo(EventPlace place)
     {
         Parked.Advance(place, _read);
         _budget?.Resize(Bytes);
     }
 
-    /// <summary>Whether so many more dead letters have room.</summary>
+    /// <summary>Whether there is memory for this many more dead letters.</summary>
     public bool HasRoomForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
 
-    /// <summary>Takes a dead letter, unless its event is under way.</summary>
+    /// <summary>Adds a dead letter, unless its event is already in the window.</summary>
     public void AddLetter(EventPlace place, EventFacts facts)
     {
         if (Find(place) is null)
@@ -216,7 +224,7 @@ internal sealed class EventWindow
     }
 
     /// <summary>
-    /// A change has a dead letter now. It keeps its place in its lane, and needs no history any more.
+    /// Converts a change to a dead letter. It keeps its position in its lane, and no longer needs history.
     /// </summary>
     public void KeepAsLetter(PendingEvent pending)
     {
@@ -235,11 +243,13 @@ internal sealed class EventWindow
         Touch(pending);
     }
 
-    /// <summary>Has an event saved from now on, since reading it anew would lose what became of it.</summary>
+    /// <summary>
+    /// Includes an event in the saved progress from now on, because reading it again would lose its state.
+    /// </summary>
     public void Touch(PendingEvent pending) =>
         _touched = pending.IsLetter ? _touched : EventPlace.Max(_touched, pending.Place.Next);
 
-    /// <summary>Forgets an event, so that its key goes on.</summary>
+    /// <summary>Removes an event, so that its lane continues.</summary>
     public void Finish(PendingEvent pending)
     {
         if (pending.IsFinished)
@@ -261,7 +271,7 @@ internal sealed class EventWindow
     }
 
     /// <summary>
-    /// What is to be saved. Events behind the last one that was handed out are left to be read again.
+    /// The progress to save. Events after the last one that was handed out are left to be read again.
     /// </summary>
     /// <param name="cluster">The cluster's id.</param>
     /// <param name="ending">Events that the same transaction writes as dead letters.</param>
@@ -284,7 +294,7 @@ internal sealed class EventWindow
         };
     }
 
-    /// <summary>Takes a saved event. A replayed letter without room stays a dead letter.</summary>
+    /// <summary>Loads a saved event. A replayed letter for which there is no memory stays a dead letter.</summary>
     private void Load(OpenEvent open)
     {
         var isCut = !open.IsLetter && open.Place >= _read;
@@ -316,8 +326,8 @@ internal sealed class EventWindow
     }
 
     /// <summary>
-    /// Forgets the saved progress from a place on, which is before all sought events. Those events come again, also
-    /// the finished ones.
+    /// Discards the saved progress from a position on, which is before all events that are still to be located. Those
+    /// events are delivered again, even finished ones.
     /// </summary>
     private void CutAt(EventPlace place)
     {

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Subscriptions;
 /// <summary>Sends events to the addresses that subscriptions name.</summary>
 internal interface IPusher
 {
-    /// <summary>Why this node would not call a receiver; null when it would.</summary>
+    /// <summary>Why this node would not call a receiver; null when it is allowed.</summary>
     string? Refuse(PushTarget target);
 
     /// <summary>Sends the events of one subscription, on the node that leads.</summary>
@@ -24,17 +24,19 @@ internal interface IDeliveries
     PushSecrets Secrets { get; }
 
     /// <summary>Waits until <see cref="TryNext"/> may have events.</summary>
-    /// <returns>False when the wait was cancelled, or the pushing is over.</returns>
+    /// <returns>False when the wait was cancelled, or pushing has ended.</returns>
     ValueTask<bool> WaitForNextAsync(CancellationToken cancellation);
 
-    /// <summary>Takes the events of one request; null for none. After a failure an event comes alone.</summary>
+    /// <summary>Claims the events of one request; null for none. After a failure, an event is sent alone.</summary>
     Delivery? TryNext();
 
-    /// <summary>Tells what became of a request. Until then no later event of its keys is handed out.</summary>
+    /// <summary>Reports the outcome of a request. Until then, no later event of its keys is handed out.</summary>
     void Report(Delivery delivery, DeliveryOutcome outcome);
 }
 
-/// <summary>Events that one worker or one request has. They count as memory until it is disposed.</summary>
+/// <summary>
+/// The events of one worker's claim or one request. Their memory stays reserved until it is disposed.
+/// </summary>
 internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events, Reservation Memory) : IDisposable
 {
     /// <summary>The length of its events.</summary>
@@ -44,7 +46,7 @@ internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events
     public void Dispose() => Memory.Dispose();
 }
 
-/// <summary>An event on its way.</summary>
+/// <summary>An event that is being delivered.</summary>
 /// <param name="Id">Its id, the same at every attempt.</param>
 /// <param name="Revision">The revision of the change.</param>
 /// <param name="At">The time of the change.</param>
@@ -52,7 +54,7 @@ internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events
 /// <param name="Table">The row's table.</param>
 /// <param name="Key">The row's key.</param>
 /// <param name="Attempt">Which attempt this is, from 1.</param>
-/// <param name="Json">All of it, as a worker sees it.</param>
+/// <param name="Json">The complete event, as a worker sees it.</param>
 internal sealed record DeliveredEvent(
     string Id,
     long Revision,
@@ -63,14 +65,14 @@ internal sealed record DeliveredEvent(
     int Attempt,
     ReadOnlyMemory<byte> Json);
 
-/// <summary>What became of a request.</summary>
+/// <summary>The outcome of a push request.</summary>
 internal abstract record DeliveryOutcome
 {
     private DeliveryOutcome()
     {
     }
 
-    /// <summary>The receiver took all its events.</summary>
+    /// <summary>The receiver accepted all its events.</summary>
     public sealed record Delivered : DeliveryOutcome;
 
     /// <summary>The attempt failed. Without <paramref name="RetryAfter"/> the schedule times the next.</summary>
@@ -79,7 +81,7 @@ internal abstract record DeliveryOutcome
         /// <summary>The status of the response; null when there was none.</summary>
         public int? Status { get; init; }
 
-        /// <summary>Whether the receiver asks for fewer requests, and finds no fault in the events.</summary>
+        /// <summary>Whether the receiver asks for fewer requests, without rejecting the events themselves.</summary>
         public bool IsRateLimit => Status == 429 || (Status is 502 or 503 or 504 && RetryAfter is not null);
 
         /// <summary>Whether the receiver seems to have too many requests.</summary>

@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Subscriptions;
 /// <summary>
 /// Reads the change log a second time, for the <see cref="ParkedLanes"/> that have run empty. For one task.
 /// </summary>
-/// <param name="subscription">Whose lanes they are.</param>
-/// <param name="services">The parts of the node.</param>
+/// <param name="subscription">The subscription that has the lanes.</param>
+/// <param name="services">The node's services.</param>
 /// <param name="wake">Called when there may be more.</param>
 internal sealed class LaneRefill(Subscription subscription, SubscriptionServices services, Action wake)
     : IEventSink, IDisposable
@@ -19,7 +19,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     EventPlace IEventSink.Wanted => subscription.Look(static ledger => ledger.Window.Parked.Reached);
 
     /// <summary>Reads a slice, if a lane needs one.</summary>
-    /// <param name="firstReader">The revision at which the window's first reader stands.</param>
+    /// <param name="firstReader">The revision that the window's first reader has reached.</param>
     /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
     /// <returns>Whether more can be read at once.</returns>
     public async ValueTask<bool> ReadAsync(long firstReader, CancellationToken cancellation)

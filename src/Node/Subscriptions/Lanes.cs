@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
-/// Keeps the order of events: each key has a lane, and only the first event of a lane without a claim is ready.
-/// For one thread.
+/// Keeps a subscription's events in order. Each key has a lane, a queue of its events. Only a lane's first event can be
+/// ready, and only while no event of the lane is claimed. Not thread-safe.
 /// </summary>
 internal sealed class Lanes
 {
@@ -28,7 +28,9 @@ internal sealed class Lanes
         Offer(pending.Facts.Lane, lane);
     }
 
-    /// <summary>Changes an event's claim and its time, or finishes it. Nobody else may change those.</summary>
+    /// <summary>
+    /// Changes an event's claim and due time, or finishes it. All such changes must go through this method.
+    /// </summary>
     public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
     {
         var lane = pending.Facts is { } facts ? _lanes[facts.Lane] : null;
@@ -53,13 +55,15 @@ internal sealed class Lanes
         _lanes[pending.Facts!.Lane].Changes--;
     }
 
-    /// <summary>How many events of a lane are no dead letters.</summary>
+    /// <summary>The number of a lane's events that are not dead letters.</summary>
     public int ChangesOf(ulong lane) => _lanes.GetValueOrDefault(lane)?.Changes ?? 0;
 
     /// <summary>The first event of an event's lane.</summary>
     public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Facts!.Lane].Events.Peek();
 
-    /// <summary>The lanes with changes behind one that has failed, and those with more changes than a number.</summary>
+    /// <summary>
+    /// The lanes with changes behind a failed event, and those with more than <paramref name="longerThan"/> changes.
+    /// </summary>
     public List<(ulong Lane, bool HasFailed)> Backlogs(int longerThan) =>
     [
         .. from lane in _lanes
@@ -93,7 +97,7 @@ internal sealed class Lanes
             one.Claim != 0 || one.IsExpired || one.Due == PendingEvent.Never || one.Facts!.Op == EventFacts.Snapshot;
     }
 
-    /// <summary>Makes those events ready whose time has come.</summary>
+    /// <summary>Makes the events ready that are due.</summary>
     public void Advance(long now)
     {
         while (_delayed.Min is { } first && first.Due <= now)
@@ -162,7 +166,7 @@ internal sealed class Lanes
 
         public int Claimed { get; set; }
 
-        /// <summary>Its unfinished events that are no dead letters.</summary>
+        /// <summary>The number of its unfinished events that are not dead letters.</summary>
         public int Changes { get; set; }
     }
 }

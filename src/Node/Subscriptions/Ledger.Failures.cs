@@ -9,7 +9,7 @@ internal sealed partial class Ledger
     /// <summary>The longest time that an event waits beyond its receiver's pause.</summary>
     private static readonly TimeSpan _longestDeferral = TimeSpan.FromMinutes(5);
 
-    /// <summary>Takes the outcome of a push.</summary>
+    /// <summary>Applies the outcome of a push.</summary>
     public void Report(long claim, DeliveryOutcome outcome)
     {
         var events = HeldBy(claim);
@@ -45,8 +45,8 @@ internal sealed partial class Ledger
     }
 
     /// <summary>
-    /// Has the old events of failing keys written as dead letters. Otherwise their history would go, and with it the
-    /// subscription for all keys.
+    /// Turns the old events of failing keys into dead letters. Otherwise their history would be dropped, and the
+    /// subscription would be lost for all keys.
     /// </summary>
     /// <param name="before">The time before which a change is old, in microseconds since 1970 (UTC).</param>
     public void Expire(long before)
@@ -79,8 +79,9 @@ internal sealed partial class Ledger
     }
 
     /// <summary>
-    /// A rate limit blames no event, so no attempt counts. But a receiver may limit one key alone. So an event that
-    /// meets the limit again lets others go first, and for ever longer while those get through.
+    /// Delays an event after a rate limit, which is not the event's failure, so no attempt counts. But a receiver may
+    /// limit a single key. So an event that meets the limit again lets others go first, with growing delays while those
+    /// succeed.
     /// </summary>
     private void Defer(PendingEvent pending, string why, bool othersGotThrough)
     {
@@ -95,7 +96,10 @@ internal sealed partial class Ledger
         Delay(pending, pause);
     }
 
-    /// <summary>A receiver that asks for short pauses must not use up in seconds what is meant to last days.</summary>
+    /// <summary>
+    /// Handles a failure with <c>Retry-After</c>. It counts time instead of attempts, so that short pauses do not use
+    /// up in seconds a schedule that is meant to last days.
+    /// </summary>
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool mayBeLast)
     {
         NoteFailure(pending, why);
@@ -122,7 +126,7 @@ internal sealed partial class Ledger
             return;
         }
 #endif
-        // A failed batch does not tell which event is bad, so each gets an attempt of its own.
+        // A failed batch does not show which event is bad, so each gets an attempt of its own.
         var isSpent = pending.Attempts > _definition.Retries.Length;
         pending.GoesAlone = isSpent && !mayBeLast;
         if (isSpent && mayBeLast)
@@ -156,7 +160,7 @@ internal sealed partial class Ledger
 
     private void MarkDying(PendingEvent pending)
     {
-        // The set may have an event of the same place that the window has dropped and read again.
+        // The set may have an older object for the same event, which the window has dropped and read again.
         _ = _dying.Remove(pending);
         _ = _dying.Add(pending);
     }

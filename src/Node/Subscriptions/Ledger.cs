@@ -2,18 +2,21 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>What a worker says of one event.</summary>
+/// <summary>A worker's verdict on one claimed event.</summary>
 /// <param name="Place">The event.</param>
 /// <param name="IsDone">Whether it is finished. Otherwise its attempt has failed.</param>
 /// <param name="After">The pause before the next attempt; null for that of the schedule.</param>
 /// <param name="Why">Why it failed.</param>
 internal sealed record Verdict(EventPlace Place, bool IsDone, TimeSpan? After = null, string? Why = null)
 {
-    /// <summary>Whether the worker never began it. It is ready again at once, and no attempt counts.</summary>
+    /// <summary>Whether the worker never started it. It is ready again at once, and no attempt counts.</summary>
     public bool IsReleased { get; init; }
 }
 
-/// <summary>Decides who has which events, and what follows from a failure. It does no I/O. For one thread.</summary>
+/// <summary>
+/// The delivery state of one subscription: which events are claimed by which worker or push, and what follows from a
+/// success or a failure. It does no I/O, and is not thread-safe.
+/// </summary>
 internal sealed partial class Ledger
 {
     /// <summary>The longest pause that a worker or a receiver can ask for.</summary>
@@ -21,7 +24,7 @@ internal sealed partial class Ledger
 
     private const int LongestWhy = 500;
 
-    /// <summary>For so long after a take the subscription counts as one with workers.</summary>
+    /// <summary>For this long after a worker's request, the subscription counts as having workers.</summary>
     private static readonly TimeSpan _workerTimeout = TimeSpan.FromMinutes(1);
 
     private readonly SubscriptionDefinition _definition;
@@ -37,7 +40,9 @@ internal sealed partial class Ledger
     private readonly SortedSet<PendingEvent> _dying =
         new(Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place)));
 
-    /// <summary>Goes on from saved progress. Every claim gets its full time, so no election shortens one.</summary>
+    /// <summary>
+    /// Resumes from saved progress. Every claim gets its full duration, so an election never shortens one.
+    /// </summary>
     public Ledger(
         SubscriptionDefinition definition, SubscriptionProgress saved, TimeProvider time, WindowBudget? budget = null)
     {
@@ -82,7 +87,7 @@ internal sealed partial class Ledger
     /// <summary>The events that wait to be written as dead letters. Their keys wait with them.</summary>
     public IEnumerable<PendingEvent> Dying => _dying.Where(static one => one is { Facts: not null, IsFinished: false });
 
-    /// <summary>The dead letters that were delivered after all, and whose rows are still to be removed.</summary>
+    /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
     public HashSet<EventPlace> Revived { get; } = [];
 
     /// <summary>Whether events can be handed out now.</summary>
@@ -91,14 +96,14 @@ internal sealed partial class Ledger
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Ends the claims that ran out, and makes retries ready that are due.</summary>
+    /// <summary>Ends the expired claims, and makes the due retries ready.</summary>
     public void Advance()
     {
         foreach (var (claim, holding) in _claims)
         {
             if (claim > 0 && _time.GetElapsedTime(holding.Since) >= _definition.ClaimFor)
             {
-                // It counts as an attempt, or an event that ends each worker would come for ever.
+                // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
                 var events = HeldBy(claim);
                 events.ForEach(one => Fail(one, "the claim ran out", TimeSpan.Zero, mayBeLast: events.Count == 1));
                 _ = _claims.Remove(claim);
@@ -110,7 +115,7 @@ internal sealed partial class Ledger
         Window.HasConsumers = Pause is null && (_definition.Push is not null || hasWorkers);
     }
 
-    /// <summary>A worker asks for events, so the window may take more of the node's memory.</summary>
+    /// <summary>Records a worker's request for events, so that the window may use more of the node's memory.</summary>
     public void NoteWorker()
     {
         _lastTake = _time.GetTimestamp();
@@ -135,7 +140,7 @@ internal sealed partial class Ledger
         return (claim, events);
     }
 
-    /// <summary>Takes back the events of a claim that nobody got, from one of them on. No attempt counts.</summary>
+    /// <summary>Releases a claim's undelivered events, from an index on. No attempt counts.</summary>
     public void Release(long claim, int from = 0)
     {
         foreach (var pending in _claims.GetValueOrDefault(claim)?.Events.Skip(from) ?? [])
@@ -150,7 +155,7 @@ internal sealed partial class Ledger
         _ = CountOrEnd(claim);
     }
 
-    /// <summary>Gives a claim its full time from now.</summary>
+    /// <summary>Gives a claim its full duration from now.</summary>
     /// <returns>How many events it holds; 0 when it has ended.</returns>
     public int Extend(long claim)
     {
@@ -162,11 +167,11 @@ internal sealed partial class Ledger
         return CountOrEnd(claim);
     }
 
-    /// <summary>Takes a worker's verdicts: all of them, or none. One that was taken before changes nothing.</summary>
+    /// <summary>Applies a worker's verdicts: all of them, or none. A repeated verdict changes nothing.</summary>
     /// <param name="claim">The worker's claim.</param>
-    /// <param name="verdicts">What it says.</param>
+    /// <param name="verdicts">The verdicts.</param>
     /// <param name="open">How many events the claim still holds.</param>
-    /// <returns>An event that the claim does not hold; null when the verdicts were taken.</returns>
+    /// <returns>An event that the claim does not hold; null when the verdicts were applied.</returns>
     public EventPlace? Settle(long claim, IReadOnlyList<Verdict> verdicts, out int open)
     {
         open = 0;
@@ -235,7 +240,9 @@ internal sealed partial class Ledger
         Version++;
     }
 
-    /// <summary>Dead letters were written. Their keys go on, unless a failure is to stop its key.</summary>
+    /// <summary>
+    /// Records that dead letters were written. Their keys continue, unless the subscription stops a key on failure.
+    /// </summary>
     public void Bury(IReadOnlySet<PendingEvent> events)
     {
         foreach (var pending in events)
@@ -260,7 +267,7 @@ internal sealed partial class Ledger
         Buried += events.Count;
     }
 
-    /// <summary>All dead letters are about to be removed: none of them is delivered any more.</summary>
+    /// <summary>Stops delivering the dead letters, which are all about to be removed.</summary>
     public void ForgetLetters()
     {
         Window.Letters.ToList().ForEach(Window.Finish);
@@ -269,7 +276,7 @@ internal sealed partial class Ledger
         Version++;
     }
 
-    /// <summary>What is to be saved.</summary>
+    /// <summary>The progress to save.</summary>
     /// <param name="ending">Events that the same transaction writes as dead letters.</param>
     public SubscriptionProgress ToProgress(IReadOnlySet<PendingEvent> ending) =>
         Window.ToProgress(_cluster, ending, keepsEnding: _definition.StopsOnFailure) with
@@ -319,7 +326,7 @@ internal sealed partial class Ledger
     {
         public List<PendingEvent> Events => events;
 
-        /// <summary>The time stamp from which its time counts.</summary>
+        /// <summary>The timestamp from which its duration counts.</summary>
         public long Since { get; set; }
     }
 }

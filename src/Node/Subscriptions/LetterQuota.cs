@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>The dead letters of one subscription, with those that are being written.</summary>
+/// <summary>Counts the dead letters of one subscription, including those that are being written.</summary>
 /// <param name="owner">The token whose quota they count against; null for none.</param>
 /// <param name="table">The subscription's table; null for all.</param>
 internal sealed class LetterTally(string? owner, string? table)
@@ -34,15 +34,15 @@ internal sealed class LetterTally(string? owner, string? table)
 }
 
 /// <summary>
-/// Bounds what a token that is no administrator's can make the cluster store in dead letters, in all its subscriptions
-/// together: as much as one subscription may have, and of a table no more than its quota. Safe from any thread.
+/// Limits the dead letters of all subscriptions that one token without administrator rights owns. Together they may
+/// have as much as one subscription, and for a table no more than that table's quota. Thread-safe.
 /// </summary>
 internal sealed class LetterQuota
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<string, LetterTally> _tallies = [];
 
-    /// <summary>Counts a subscription's letters from now on; with null no longer.</summary>
+    /// <summary>Starts to count a subscription's letters, or with null stops.</summary>
     public void Track(string name, LetterTally? tally)
     {
         lock (_gate)

@@ -3,18 +3,18 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
-/// The lanes whose backlog stays in the change log while the window reads on, so that one blocked key does not fill it.
-/// When such a lane runs empty, a second reader goes back and refills it. For one thread.
+/// The lanes whose backlog stays in the change log while the window reads ahead, so that one blocked key does not fill
+/// it. When such a lane runs empty, a second reader goes back and refills it. Not thread-safe.
 /// </summary>
 internal sealed class ParkedLanes
 {
-    // For each lane, the first place whose events the window does not have.
+    // For each lane, the first position whose events the window does not have.
     private readonly Dictionary<ulong, EventPlace> _from = [];
 
     // The lanes that may have run empty.
     private readonly HashSet<ulong> _candidates = [];
 
-    // The lanes that take the second reader's events. They have all of theirs before the place that it has reached.
+    // The lanes that receive the second reader's events. They have all their events before _reached.
     private readonly HashSet<ulong> _refilling = [];
     private EventPlace _reached;
 
@@ -26,7 +26,7 @@ internal sealed class ParkedLanes
     /// <summary>Whether <see cref="BeginRefill"/> may find a lane.</summary>
     public bool HasCandidates => _candidates.Count > 0;
 
-    /// <summary>The first place that the second reader has not read.</summary>
+    /// <summary>The first position that the second reader has not read.</summary>
     public EventPlace Reached => _reached;
 
     public IEnumerable<ParkedLane> All => _from.Select(lane => new ParkedLane(
@@ -34,7 +34,7 @@ internal sealed class ParkedLanes
 
     public bool Contains(ulong lane) => _from.ContainsKey(lane);
 
-    /// <summary>The window has none of a lane's events from a place on.</summary>
+    /// <summary>Records that the window has none of a lane's events from a position on.</summary>
     public void Park(ulong lane, EventPlace from)
     {
         _from[lane] = from;
@@ -42,7 +42,9 @@ internal sealed class ParkedLanes
         _ = _candidates.Add(lane);
     }
 
-    /// <summary>Forgets the lanes that were parked at a place or later: the window reads all of that again.</summary>
+    /// <summary>
+    /// Forgets the lanes that were parked at a position or later, because the window reads all of that again.
+    /// </summary>
     public void CutAt(EventPlace place)
     {
         foreach (var lane in _from.Where(lane => lane.Value >= place).ToList())
@@ -51,7 +53,7 @@ internal sealed class ParkedLanes
         }
     }
 
-    /// <summary>A change has left its lane.</summary>
+    /// <summary>Called when a change has left its lane.</summary>
     public void OnLeft(ulong lane)
     {
         if (_from.ContainsKey(lane))
@@ -75,11 +77,12 @@ internal sealed class ParkedLanes
         return _reached;
     }
 
-    /// <summary>Whether a lane takes an event of the second reader.</summary>
+    /// <summary>Whether a lane needs this event from the second reader.</summary>
     public bool Takes(ulong lane, EventPlace place) => _refilling.Contains(lane) && place >= _from[lane];
 
     /// <summary>
-    /// The second reader has read all before a place. Where it meets the first, its lanes are complete.
+    /// Records that the second reader has read all before a position. When it reaches the first reader, its lanes are
+    /// complete.
     /// </summary>
     public void Advance(EventPlace place, EventPlace firstReader)
     {

@@ -2,7 +2,9 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>What the leader keeps of a change. The values stay in the history until the event is handed out.</summary>
+/// <summary>
+/// The metadata that the leader keeps of a change. The values stay in the history until the event is handed out.
+/// </summary>
 /// <param name="Time">When it happened, in microseconds since 1970 (UTC).</param>
 /// <param name="Op">insert, update, delete or snapshot.</param>
 /// <param name="Table">The row's table.</param>
@@ -11,12 +13,12 @@ namespace RaftCluster.Node.Subscriptions;
 /// <param name="Lane">Events with the same number are delivered in order.</param>
 internal sealed record EventFacts(long Time, string Op, string Table, byte[] Key, string? Site, ulong Lane)
 {
-    /// <summary>The operation of a row that is delivered as it stands.</summary>
+    /// <summary>The operation of an initial row, which is delivered with its current state.</summary>
     public const string Snapshot = "snapshot";
 }
 
 /// <summary>An unfinished event. The subscription's lock guards it.</summary>
-/// <param name="place">Which one.</param>
+/// <param name="place">The event's revision and position.</param>
 /// <param name="isLetter">Whether it is a dead letter that is replayed.</param>
 internal sealed class PendingEvent(EventPlace place, bool isLetter)
 {
@@ -54,7 +56,7 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
     /// <summary>How often the receiver has asked to wait when it got this event.</summary>
     public int Deferrals { get; set; }
 
-    /// <summary>Whether it waits to be written as a dead letter, because its history is about to go.</summary>
+    /// <summary>Whether it waits to be written as a dead letter, because its history is about to be dropped.</summary>
     public bool IsExpired { get; set; }
 
     public bool IsFinished { get; set; }

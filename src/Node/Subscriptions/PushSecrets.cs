@@ -5,17 +5,19 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>A key that was replaced, and signs until a time.</summary>
+/// <summary>A key that was replaced, and still signs until a time.</summary>
 internal sealed record RetiredKey(byte[] Key, DateTimeOffset Until)
 {
     /// <summary>Keeps the key out of logs.</summary>
     public override string ToString() => nameof(RetiredKey);
 }
 
-/// <summary>What a push needs and nobody may read. It is in no row.</summary>
+/// <summary>
+/// The signing keys and custom headers of a push. They are stored outside the rows, so that no client can read them.
+/// </summary>
 /// <param name="Key">The key that signs.</param>
 /// <param name="FormerKey">The key before it; null for none.</param>
-/// <param name="FormerUntil">Until when that one signs too.</param>
+/// <param name="FormerUntil">Until when the former key signs too.</param>
 /// <param name="Headers">The user's own headers.</param>
 internal sealed record PushSecrets(
     byte[] Key, byte[]? FormerKey, DateTimeOffset FormerUntil, ImmutableArray<KeyValuePair<string, string>> Headers)
@@ -35,7 +37,7 @@ internal sealed record PushSecrets(
 
     public static byte[] NewKey() => RandomNumberGenerator.GetBytes(32);
 
-    /// <summary>A key as Standard Webhooks writes it.</summary>
+    /// <summary>Formats a key as Standard Webhooks does.</summary>
     public static string Show(byte[] key) => Prefix + Convert.ToBase64String(key);
 
     /// <summary>Reads what <see cref="Show"/> writes; null when it is something else.</summary>
@@ -49,13 +51,13 @@ internal sealed record PushSecrets(
                 : null;
     }
 
-    /// <summary>Reads those of a subscription; null when it has none.</summary>
+    /// <summary>Reads a subscription's secrets; null when it has none.</summary>
     public static PushSecrets? Read(IRowReader rows, string name) =>
         rows.ProgressOf(name, ProgressPart.Secrets) is { } record
             ? JsonSerializer.Deserialize(record.Content.Span, SubscriptionJson.Default.PushSecrets)
             : null;
 
-    /// <summary>The same with another key. The present one goes on signing while receivers change over.</summary>
+    /// <summary>Rotates to a new key. The current one keeps signing while receivers change over.</summary>
     /// <param name="key">The new key.</param>
     /// <param name="now">The time.</param>
     /// <param name="stateVersion">The cluster's state version. Older ones store one former key.</param>

@@ -14,7 +14,7 @@ internal sealed class ReceiverBackoff
     /// <summary>No request begins before this time.</summary>
     public long Until { get; private set; }
 
-    /// <summary>The receiver has a rate limit. It may have said for how long.</summary>
+    /// <summary>Pauses after a rate limit, for the specified time if there is one.</summary>
     public void OnRateLimit(long now, TimeSpan? retryAfter)
     {
         if (retryAfter is { } stated)
@@ -26,12 +26,10 @@ internal sealed class ReceiverBackoff
         Pause(now, first: 1000, longest: 60_000);
     }
 
-    /// <summary>
-    /// A gateway can't reach the receiver. One bad event can cause that too, so these pauses stay short.
-    /// </summary>
+    /// <summary>Pauses after a gateway error. One bad event can cause that too, so these pauses stay short.</summary>
     public void OnOverload(long now) => Pause(now, first: 100, longest: 2000);
 
-    /// <summary>A pause that has begun goes on: this request was sent before it.</summary>
+    /// <summary>Resets the backoff. A running pause continues, because this request was sent before it.</summary>
     public void OnSuccess() => _pauses = 0;
 
     public void Clear()

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>Wakes all who wait for something to change. A waiter takes <see cref="Next"/> before it looks.</summary>
+/// <summary>
+/// Wakes all waiters when something changes. A waiter reads <see cref="Next"/> before it checks its condition, so that
+/// it misses no change.
+/// </summary>
 internal sealed class Signal
 {
     private readonly Lock _gate = new();

@@ -12,19 +12,19 @@ internal sealed partial class Subscription
     // The stored letters with those that are being written. Only the task that saves changes it.
     private readonly LetterTally _letters;
 
-    // A transaction that changes letters was begun, and is not known to be applied.
+    // A transaction that changes letters was proposed, and is not known to be applied.
     private bool _mustRecount;
 
     // The stored letters alone, under the lock.
     private (int Count, long Bytes) _storedLetters;
 
     /// <summary>
-    /// Memory for dead letters that are listed or written. It has an owner of its own, since pushes that hang must not
-    /// keep their own letters from either.
+    /// Opens a reservation for dead letters that are listed or written. It has a separate owner, so that pushes that
+    /// hang can't block either.
     /// </summary>
     public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{BudgetOwner}/letters");
 
-    /// <summary>Has all dead letters delivered again. No letter is written or removed meanwhile.</summary>
+    /// <summary>Delivers all dead letters again. No letter is written or removed meanwhile.</summary>
     /// <returns>False when the node lacks the memory; null when nothing was done for another reason.</returns>
     public async ValueTask<bool?> ReplayLettersAsync(CancellationToken cancellation)
     {
@@ -114,7 +114,7 @@ internal sealed partial class Subscription
         var isFull = false;
         foreach (var pending in dying.TakeWhile(_ => renderer is { Bytes: < BatchBytes, Denied: 0 }))
         {
-            // An event that has a letter already takes no more room.
+            // An event that already has a letter needs no more space.
             var stored = DeadLetters.Find(rows, Name, pending.Place);
             isFull = isFull || (stored is null && !Change(HasRoomForLetter));
             if ((stored is null && isFull) || renderer.ChangeOf(pending) is not { } change)
@@ -152,10 +152,10 @@ internal sealed partial class Subscription
         return true;
     }
 
-    /// <summary>Pauses the subscription when it has as many dead letters as it may.</summary>
+    /// <summary>Whether another dead letter is allowed. If not, it pauses the subscription.</summary>
     private bool HasRoomForLetter(Ledger ledger)
     {
-        // A replay must go on even if new letters come before old ones go.
+        // A replay must continue, even if new letters are written before old ones are removed.
         var factor = ledger.Window.Letters.Count > 0 ? 2 : 1;
         var hasRoom = _letters.Count < factor * DeadLetters.Most && _letters.Bytes < factor * DeadLetters.MostBytes;
         if (!hasRoom)
@@ -166,7 +166,7 @@ internal sealed partial class Subscription
         return hasRoom;
     }
 
-    /// <summary>A replay that is under way makes room, so it must go on.</summary>
+    /// <summary>Pauses the subscription, unless a replay is running, which frees quota.</summary>
     private static void PauseForLetters(Ledger ledger, string reason)
     {
         if (ledger.Window.Letters.Count == 0 && ledger.Revived.Count == 0)

@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Subscriptions;
 /// <content>Filling the window from the change log, and telling how far that has come.</content>
 internal sealed partial class Subscription : IEventSink
 {
-    /// <summary>How long a request waits for a backlog of unwanted changes to be passed.</summary>
+    /// <summary>How long a request waits for the reader to skip a backlog of irrelevant changes.</summary>
     private static readonly TimeSpan _longestCatchUp = TimeSpan.FromSeconds(2);
 
-    // A request waits for the first revision, and the reader has done what it can up to the second.
+    // A request waits for the revision _awaited, and the reader has done what it can up to _caughtUp.
     private long _awaited;
     private long _caughtUp = -1;
     private bool _waitsForRoom;
@@ -22,7 +22,7 @@ internal sealed partial class Subscription : IEventSink
 
     EventPlace IEventSink.Wanted => Look(static ledger => ledger.Window.Wanted);
 
-    /// <summary>Waits until the events of all that this node has applied are read, as far as there is room.</summary>
+    /// <summary>Waits until the events of all applied revisions are read, or the window is full.</summary>
     public async ValueTask CatchUpAsync(CancellationToken cancellation)
     {
         var revision = Store.Applied.Revision;
@@ -39,7 +39,7 @@ internal sealed partial class Subscription : IEventSink
         }
     }
 
-    /// <summary>Tells how it stands.</summary>
+    /// <summary>Returns the subscription's status.</summary>
     public SubscriptionStatus Survey()
     {
         using var rows = Store.Read();
@@ -107,7 +107,9 @@ internal sealed partial class Subscription : IEventSink
 
     private bool HasRoomToRead() => !Look(ledger => _waitsForRoom = ledger.Window.IsFull);
 
-    /// <summary>Compares its position with the history. A compaction may have raced with it, or was forced.</summary>
+    /// <summary>
+    /// Checks whether the history that it needs was dropped. A compaction may have raced with it, or was forced.
+    /// </summary>
     private void NoteLoss(IRowReader rows)
     {
         lock (_gate)

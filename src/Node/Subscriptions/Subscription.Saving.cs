@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Subscriptions;
 /// <content>Writing progress and dead letters to the log.</content>
 internal sealed partial class Subscription
 {
-    /// <summary>The most dead letters that one transaction writes, and the most that it removes.</summary>
+    /// <summary>The maximum number of dead letters that one transaction writes, and that it removes.</summary>
     private const int LettersAtOnce = 200;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(5);
@@ -21,9 +21,8 @@ internal sealed partial class Subscription
     private string? _toldReason;
     private bool _hasToldOfForgetting;
 
-    /// <summary>Has it look at the clock, and save what has changed.</summary>
-    /// <param name="savesReach">Whether it is saved even if it has only passed over changes that it does not
-    /// want.</param>
+    /// <summary>Triggers the periodic work: handling timeouts, and saving what has changed.</summary>
+    /// <param name="savesReach">Whether to save even if the only progress is skipped, irrelevant changes.</param>
     public void Tick(bool savesReach)
     {
         if (savesReach)
@@ -38,7 +37,7 @@ internal sealed partial class Subscription
     /// <summary>Saves all that has changed so far. Callers that come together share a transaction.</summary>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     /// <param name="savesReach">As for <see cref="Tick"/>.</param>
-    /// <returns>False when it may not be saved.</returns>
+    /// <returns>False when it may not have been saved.</returns>
     public ValueTask<bool> SaveAsync(CancellationToken cancellation, bool savesReach = false)
     {
         var version = Look(static ledger => ledger.Version);
@@ -48,7 +47,7 @@ internal sealed partial class Subscription
     }
 
     /// <summary>Removes all dead letters.</summary>
-    /// <returns>False when they may not be removed.</returns>
+    /// <returns>False when they may not have been removed.</returns>
     public ValueTask<bool> DiscardLettersAsync(CancellationToken cancellation) => InTurnAsync(
         async () =>
         {
@@ -98,12 +97,12 @@ internal sealed partial class Subscription
         }
     }
 
-    /// <summary>Keeps keys that fail from taking the history or the window of all others.</summary>
+    /// <summary>Keeps failing keys from using up the history or the window of all other keys.</summary>
     private void IsolateFailingKeys(Ledger ledger)
     {
         if (_services.KeptHistory is { } kept)
         {
-            // The margin covers an attempt that is under way, and writing the letters.
+            // The margin covers a running attempt, and writing the letters.
             var age = kept > Definition.Hold ? kept : Definition.Hold;
             var margin = TimeSpan.FromTicks(Math.Min(age.Ticks / 10, TimeSpan.TicksPerHour));
             ledger.Expire((_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000);
@@ -145,7 +144,8 @@ internal sealed partial class Subscription
             RecountLettersIfUnsure();
             using var memory = ReserveForLetters();
             var (dying, letters, pieces) = PrepareLetters(memory);
-            // A change may be longer than an entry should be. Its letter comes last, and makes it count.
+            // A change may be too long for one entry, so its pieces are written first. The letter's row comes last, and
+            // makes them count.
             while (pieces.Sum(static piece => (long)piece.Value.Length) > 2 * DeadLetters.PieceBytes)
             {
                 var bytes = 0L;

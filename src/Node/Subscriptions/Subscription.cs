@@ -7,34 +7,40 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>The parts of a node that subscriptions use.</summary>
-/// <param name="Consensus">The port to agreement.</param>
+/// <summary>The services of a node that subscriptions use.</summary>
+/// <param name="Consensus">The node's consensus.</param>
 /// <param name="Hub">The node's changes, and its rows.</param>
 /// <param name="Tables">The node's definitions, which all subscriptions share.</param>
 /// <param name="Budgets">The node's budgets.</param>
 /// <param name="Cluster">The cluster's id.</param>
 /// <param name="Time">The clock.</param>
-/// <param name="Log">Told when a subscription stops delivering.</param>
+/// <param name="Log">Receives a warning when a subscription stops delivering.</param>
 /// <param name="IsDiskLow">Whether any voter's disk is low.</param>
 internal sealed record SubscriptionServices(
     IConsensus Consensus, ChangeHub Hub, Definitions Tables, NodeBudgets Budgets, ulong Cluster, TimeProvider Time,
     ILogger Log, Func<bool> IsDiskLow)
 {
-    /// <summary>For how long history stays at least, whoever holds it; null when only a request drops it.</summary>
+    /// <summary>
+    /// The minimum time for which history is retained, with or without a hold; null when only a request drops it.
+    /// </summary>
     public TimeSpan? KeptHistory { get; init; }
 
     public LetterQuota LetterQuota { get; } = new();
 }
 
-/// <summary>One revision of a subscription's definition, served in one term. Safe from any thread.</summary>
-#pragma warning disable CA1001 // What it holds has neither timer nor handle, and late comers may still look at it.
+/// <summary>
+/// A running subscription on the leader, for one revision of its definition and one Raft term. It reads events from the
+/// change log into its <see cref="Ledger"/>, hands them to workers or a pusher, and saves its progress in the log.
+/// Thread-safe.
+/// </summary>
+#pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed partial class Subscription : IDeliveries
 #pragma warning restore CA1001
 {
-    /// <summary>After so many bytes of events a batch takes no more.</summary>
+    /// <summary>A batch accepts no more events beyond this many bytes.</summary>
     public const int BatchBytes = 4 << 20;
 
-    /// <summary>With so many bytes of events in open requests, a push begins no further one.</summary>
+    /// <summary>With this many bytes of events in open requests, a push starts no further one.</summary>
     private const int MostPushedBytes = 4 * BatchBytes;
 
     private const string Restored =
@@ -50,7 +56,7 @@ internal sealed partial class Subscription : IDeliveries
     private readonly Ledger _ledger;
     private readonly WindowBudget _windowBudget;
 
-    // The first wakes those who wait for events, and the second the task that reads them.
+    // _offered wakes the callers that wait for events, and _needed the task that reads them.
     private readonly Signal _offered = new();
     private readonly Signal _needed = new();
 
@@ -87,7 +93,7 @@ internal sealed partial class Subscription : IDeliveries
         // A retry that was timed by a wall clock which had jumped ahead would wait for as long as the jump.
         _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
 
-        // The reader needs only the place to begin at. The saved events would stay in memory outside the budget.
+        // The reader needs only the position to start at. The saved events would stay in memory outside the budget.
         _start = _start with { Reached = _ledger.Window.Wanted, Open = [], Parked = [] };
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
@@ -108,7 +114,9 @@ internal sealed partial class Subscription : IDeliveries
 
     public EventIds Ids { get; }
 
-    /// <summary>Cancelled when this node serves it no more. Whoever needs it looks for it anew.</summary>
+    /// <summary>
+    /// Cancelled when this node no longer serves this instance. A caller must then look the subscription up again.
+    /// </summary>
     public CancellationToken Over => _over.Token;
 
     public bool IsPaused => Look(static ledger => ledger.Pause is not null);
@@ -128,7 +136,7 @@ internal sealed partial class Subscription : IDeliveries
             ? GuardAsync(() => pusher.PushAsync(this, Over))
             : Task.CompletedTask);
 
-    /// <summary>Stops serving it. Nobody who waits for that runs inside this call.</summary>
+    /// <summary>Stops serving the subscription. No waiter's continuation runs inside this call.</summary>
     public void End()
     {
         _ = _over.CancelAsync();
@@ -138,16 +146,18 @@ internal sealed partial class Subscription : IDeliveries
         }
     }
 
-    /// <summary>Waits until events are ready and have room, or it is lost.</summary>
+    /// <summary>Waits until events are ready and there is memory for them, or the subscription is lost.</summary>
     /// <returns>False when the wait was cancelled first.</returns>
     public ValueTask<bool> WaitAsync(CancellationToken cancellation) =>
         WaitToClaimAsync(() => _ledger.HasReady || _isLost, cancellation);
 
-    /// <summary>Whose share of memory its events count against. A token gains nothing by more subscriptions.</summary>
+    /// <summary>
+    /// The owner whose share of memory its events count against. A token gains nothing by having more subscriptions.
+    /// </summary>
     private string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
 
     /// <summary>
-    /// Claims the events that are ready and have room; null for none. A worker's claim counts once it is saved.
+    /// Claims the ready events for which there is memory; null for none. A worker's claim is valid once it is saved.
     /// </summary>
     public Delivery? Claim(int most)
     {
@@ -171,7 +181,7 @@ internal sealed partial class Subscription : IDeliveries
         }
         catch
         {
-            // Nobody has seen these events, so they must not lose an attempt to a claim that runs out.
+            // No consumer has seen these events, so they must not lose an attempt when the claim expires.
             memory.Dispose();
             Change(ledger => ledger.Release(claim));
             throw;
@@ -193,7 +203,7 @@ internal sealed partial class Subscription : IDeliveries
         return new Delivery(claim, rendered, memory);
     }
 
-    /// <summary>Changes the ledger under the lock, and wakes those who can go on then.</summary>
+    /// <summary>Changes the ledger under the lock, and wakes the waiters that can then continue.</summary>
     public T Change<T>(Func<Ledger, T> change)
     {
         lock (_gate)
@@ -275,7 +285,7 @@ internal sealed partial class Subscription : IDeliveries
     {
         if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
         {
-            // It waits in the pool's queue, and the claim that follows reserves what is given back here.
+            // Wait in the pool's queue. The claim that follows reserves the memory that is released here.
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Over);
             using var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
             await memory.ResizeAsync(bytes, either.Token).AsTask()
@@ -285,7 +295,7 @@ internal sealed partial class Subscription : IDeliveries
         return await WaitUntilAsync(isReady, cancellation);
     }
 
-    /// <returns>False when the wait was cancelled, or the subscription is served no more.</returns>
+    /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
     private async ValueTask<bool> WaitUntilAsync(Func<bool> isSo, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested)
@@ -321,7 +331,8 @@ internal sealed partial class Subscription : IDeliveries
         await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Over);
         if (!isDone && !Over.IsCancellationRequested)
         {
-            // The keeper loads it anew. No stored row may end the node, or stop the deliveries for lack of memory.
+            // End this instance, so that it is loaded again. No stored row may end the node, or stop the deliveries for
+            // lack of memory.
             await Task.Delay(TimeSpan.FromSeconds(1), Over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             End();
         }

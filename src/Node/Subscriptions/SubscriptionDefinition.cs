@@ -21,15 +21,15 @@ internal enum EventFormat
 /// <param name="Url">The receiver.</param>
 /// <param name="HeaderNames">The user's own headers. Their values are in <see cref="PushSecrets"/>.</param>
 /// <param name="Timeout">How long a request may take.</param>
-/// <param name="Concurrency">The most requests at once.</param>
-/// <param name="Most">The most events in a request.</param>
+/// <param name="Concurrency">The maximum number of concurrent requests.</param>
+/// <param name="Most">The maximum number of events in a request.</param>
 internal sealed record PushTarget(
     Uri Url, ImmutableArray<string> HeaderNames, TimeSpan Timeout, int Concurrency, int Most);
 
 /// <summary>What a subscription delivers, and how: its row in <see cref="SystemTables.Subscriptions"/>.</summary>
 internal sealed record SubscriptionDefinition
 {
-    /// <summary>The words for <see cref="EventFormat"/>, in its order.</summary>
+    /// <summary>The names of the <see cref="EventFormat"/> values, in their order.</summary>
     public static readonly string[] Formats = ["json", "cloudevents", "debezium"];
 
     /// <summary>The changes that can be subscribed to.</summary>
@@ -58,7 +58,7 @@ internal sealed record SubscriptionDefinition
     /// <summary>The column whose value orders events in place of the row's key; null for none.</summary>
     public string? By { get; init; }
 
-    /// <summary>Whether changes of shared tables count that began at other sites.</summary>
+    /// <summary>Whether it includes changes of shared tables that originated at other sites.</summary>
     public bool IsOfAnySite { get; init; }
 
     /// <summary>For how long it keeps history from being dropped.</summary>
@@ -105,7 +105,7 @@ internal sealed record SubscriptionDefinition
         return null;
     }
 
-    /// <summary>The word for a change.</summary>
+    /// <summary>The name of an operation.</summary>
     public static string NameOf(ChangeOperation operation) => operation switch
     {
         ChangeOperation.Insert => "insert",
@@ -139,7 +139,7 @@ internal sealed record SubscriptionDefinition
         };
     }
 
-    /// <summary>Writes it as it is stored and shown, with all defaults and without any secret.</summary>
+    /// <summary>Writes it as it is stored and displayed, with all defaults and without any secret.</summary>
     public byte[] ToJson()
     {
         var stored = new StoredSubscription(

@@ -2,14 +2,19 @@ using RaftCluster.Node.Consistency;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>Serves all subscriptions, on the node that leads. In a cluster without any it only looks.</summary>
-/// <param name="services">The parts of the node.</param>
+/// <summary>
+/// Runs all subscriptions on the leader. It loads each from its stored definition, reloads it when that changes, and
+/// triggers its periodic saving. In a cluster without subscriptions it only polls for new ones.
+/// </summary>
+/// <param name="services">The node's services.</param>
 internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsyncDisposable
 {
-    /// <summary>The most subscriptions of a cluster.</summary>
+    /// <summary>The maximum number of subscriptions in a cluster.</summary>
     public const int Most = 256;
 
-    /// <summary>In so many ticks the definitions are compared once, and passed changes are saved once.</summary>
+    /// <summary>
+    /// Once in this many ticks, the definitions are checked and the progress past skipped changes is saved.
+    /// </summary>
     private const int TicksInLook = 5;
 
     private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(200);
@@ -34,7 +39,7 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
         "subscriptions", services.Consensus, ServeAsync, services.Consensus.Fail, _stop.Token);
 
     /// <summary>Whether this node leads, and has all that earlier leaders saved.</summary>
-    /// <param name="proves">Whether a round to the majority must show now that it leads.</param>
+    /// <param name="proves">Whether a round to the majority must confirm the leadership now.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     public async ValueTask<bool> LeadsAsync(bool proves, CancellationToken cancellation)
     {
@@ -100,7 +105,7 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
     public List<Subscription> FindAll() =>
         [.. Names().Union(Served().Select(static one => one.Name)).Select(Find).OfType<Subscription>()];
 
-    /// <summary>Tells how all subscriptions stand; none on a node that does not lead.</summary>
+    /// <summary>The status of all subscriptions; none on a node that does not lead.</summary>
     public List<SubscriptionStatus> Survey() => Served().ConvertAll(static one => one.Survey());
 
     /// <summary>Saves how far each subscription has read, so that none holds history that it does not need.</summary>

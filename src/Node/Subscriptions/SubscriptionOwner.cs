@@ -5,15 +5,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Subscriptions;
 
 /// <summary>
-/// Whose a subscription is: a row of <see cref="SystemTables.SubscriptionInfo"/>. A subscription from before state
+/// The owner of a subscription: a row of <see cref="SystemTables.SubscriptionInfo"/>. A subscription from before state
 /// version 6 has none, until an administrator names an owner.
 /// </summary>
-/// <param name="Token">The token's name; null when the nodes asked for no token.</param>
+/// <param name="Token">The token's name; null when the nodes required no token.</param>
 /// <param name="HasQuota">Whether its dead letters count against that token's <see cref="LetterQuota"/>.</param>
 /// <param name="HasOwnIds">Whether its events have <see cref="EventIds.Own"/> ids.</param>
 internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasOwnIds)
 {
-    /// <summary>Stands for a missing row.</summary>
+    /// <summary>Represents a missing row.</summary>
     public static SubscriptionOwner None { get; } = new(Token: null, HasQuota: false, HasOwnIds: false);
 
     public static byte[] KeyOf(string name) => Encoding.UTF8.GetBytes($"{name}/owner");

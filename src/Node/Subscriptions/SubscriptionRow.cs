@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Subscriptions;
 
-/// <summary>A subscription as a view has it.</summary>
+/// <summary>A subscription's stored row, with its parsed definition.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Row">Its row.</param>
 internal sealed record SubscriptionRow(string Name, Row Row)
@@ -19,7 +19,7 @@ internal sealed record SubscriptionRow(string Name, Row Row)
     public static SubscriptionRow? Find(IRowReader rows, string name) =>
         RowOf(rows, name) is { } row ? new SubscriptionRow(name, row) : null;
 
-    /// <summary>The names of all, in their order.</summary>
+    /// <summary>The names of all subscriptions, in order.</summary>
     public static List<string> Names(IRowReader rows) =>
     [
         .. rows.Range(SystemTables.Subscriptions, KeyRange.All, rows.Position.Revision)
@@ -27,14 +27,17 @@ internal sealed record SubscriptionRow(string Name, Row Row)
     ];
 
     /// <summary>
-    /// Reads its progress. A restore to a revision can leave none: then it begins anew, as one of another cluster.
+    /// Reads its progress. A restore to a revision can leave none; it then starts from its creation, marked as another
+    /// cluster's.
     /// </summary>
     public SubscriptionProgress ReadProgress(IRowReader rows) =>
         rows.ProgressOf(Name, ProgressPart.Position) is { } record
             ? SubscriptionProgress.Read(record)
             : new SubscriptionProgress(Cluster: 0, new EventPlace(Row.Created + 1, 0));
 
-    /// <summary>Whether the history may have events that it has not finished. No keeper is needed to tell.</summary>
+    /// <summary>
+    /// Whether the history may have events that it has not finished. This works without a running subscription.
+    /// </summary>
     public bool HasBacklog(IRowReader rows, SubscriptionProgress progress)
     {
         if (progress.Next == progress.RowsAt || !EventRenderer.Has(rows, progress.Next))

@@ -12,7 +12,7 @@ internal enum SubscriptionState
     Lost,
 }
 
-/// <summary>How a subscription stands, as the leader knows it.</summary>
+/// <summary>A subscription's status, as the leader knows it.</summary>
 internal sealed record SubscriptionStatus
 {
     public required string Name { get; init; }

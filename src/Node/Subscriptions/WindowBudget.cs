@@ -19,10 +19,13 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     /// <summary>The pool's size now: other pools may have borrowed a part of it.</summary>
     private long Total => Math.Max(pool.Guaranteed, pool.Used + pool.Available);
 
-    /// <summary>One step less than its part, which its last event may begin.</summary>
+    /// <summary>
+    /// The size that every window may reach: one step less than its share, because its last event may start another
+    /// step.
+    /// </summary>
     private long SmallWindow => Math.Max(Step, (Total / 4 / SubscriptionKeeper.Most) - Step);
 
-    /// <summary>Counts what the window holds.</summary>
+    /// <summary>Sets the reservation to the window's size.</summary>
     public void Resize(long bytes) => _reserved.Resize(_isDisposed ? 0 : (bytes + Step - 1) / Step * Step);
 
     /// <summary>Whether a window of a size may read one more event.</summary>
@@ -41,12 +44,12 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     public bool MayAdd(long bytes) => bytes < SmallWindow || bytes < pool.Available - (Total / 4);
 
     /// <summary>
-    /// Whether a window of a size may load one more saved event. That may overdraw the pool: the former leader had room
-    /// for it, and other windows have merely come first here.
+    /// Whether a window of a size may load one more saved event. That may overdraw the pool: the former leader had
+    /// memory for it, and other windows have merely loaded first here.
     /// </summary>
     public bool MayLoad(long bytes) => bytes < SmallWindow || pool.Available > -Total / 2;
 
-    /// <summary>Gives everything back for good.</summary>
+    /// <summary>Releases the reservation for good.</summary>
     public void Dispose()
     {
         _isDisposed = true;

@@ -4,25 +4,25 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Supervision;
 
-/// <summary>One thing that must be so for a node to be well.</summary>
+/// <summary>The result of one readiness check.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Wrong">What is wrong; null when nothing is.</param>
+/// <param name="Wrong">Why it fails; null if it passes.</param>
 internal readonly record struct Check(string Name, string? Wrong);
 
-/// <summary>Finds out whether the node can serve.</summary>
-/// <param name="consensus">Tells who leads.</param>
-/// <param name="store">Tells how far this copy is.</param>
-/// <param name="checkWritable">Tries the data folder: what is wrong with it, or null.</param>
+/// <summary>Runs the readiness checks behind <c>/readyz</c>, which decide whether the node can serve.</summary>
+/// <param name="consensus">Provides the leader and the commit index.</param>
+/// <param name="store">Provides the applied index.</param>
+/// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
 /// <param name="time">The clock.</param>
 internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
 {
-    /// <summary>How many committed entries a node may have yet to apply and still serve: a fraction of a second's work.</summary>
+    /// <summary>How many committed entries may be unapplied on a ready node: a fraction of a second's work.</summary>
     private const long Reach = 10_000;
 
-    /// <summary>The disk is tried at most this often, however often somebody asks.</summary>
+    /// <summary>How long the result of the disk probe is cached.</summary>
     private static readonly TimeSpan _writableFor = TimeSpan.FromSeconds(1);
 
-    /// <summary>After this time without an answer the disk counts as hanging, and not the machine as busy.</summary>
+    /// <summary>After this time without a response, the disk counts as hung, rather than the machine as busy.</summary>
     internal static readonly TimeSpan HangsAfter = TimeSpan.FromSeconds(3);
 
     private readonly Lock _trying = new();
@@ -30,30 +30,35 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     private long _triedAt;
     private string? _notWritable;
 
-    /// <summary>How long whoever has the disk tried waits for the answer.</summary>
+    /// <summary>How long the caller that starts a disk probe waits for it.</summary>
     internal TimeSpan TimeLimit { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Set when the node stops: it still answers, but nobody new should come.</summary>
+    /// <summary>Set when the node is stopping. It still responds, but should get no new clients.</summary>
     public bool IsStopping { get; set; }
 
-    /// <summary>Cancelled when the node is about to end: what still waits by then is answered as if its time were over.</summary>
+    /// <summary>
+    /// Cancelled when the node is about to exit. Requests that are still waiting then end as if they had timed out.
+    /// </summary>
     public CancellationToken Ending { get; init; }
 
     /// <summary>
-    /// Counts the tables without a leader whose copy here is being filled; null while there is no such table.
+    /// Counts the tables without a leader whose local replica is being filled; null if there is no table without a
+    /// leader.
     /// </summary>
     public Func<int?> IncompleteCopies { get; init; } = static () => null;
 
-    /// <summary>Whether this node's disk is low. Its copy then takes no rows.</summary>
+    /// <summary>Whether this node's disk is low. Its replica then accepts no rows.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
     /// <summary>Says why this node can't forward requests to a leader; null when it can.</summary>
     public Func<string, string?> WhyNotForward { get; init; } = static _ => null;
 
-    /// <summary>What must be so for this node to serve tables without a leader. Those need no log.</summary>
+    /// <summary>
+    /// The checks that must pass for this node to serve tables without a leader, which need no Raft log.
+    /// </summary>
     public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
 
-    /// <summary>What must be so for this node to serve.</summary>
+    /// <summary>The checks that must pass for this node to serve.</summary>
     /// <param name="triesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
     public Check[] Checks(bool triesDisk = true)
     {
@@ -61,7 +66,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
         var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
         var behind = status.CommitIndex - applied;
 
-        // A follower that waits for a snapshot has not heard how much is committed.
+        // A follower that waits for a snapshot does not know the commit index.
         var snapshot = status.Members.FirstOrDefault(one => one.Member.Id == status.Self.Id)?.Snapshot;
         return
         [
@@ -75,7 +80,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
             new("store", triesDisk ? Writable() : null),
-            // Behind "rebuilt": a node that has caught up knows all tables.
+            // This must come after "rebuilt", because only a node that has caught up knows all tables.
             .. IncompleteCopies() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
         ];
     }
@@ -101,8 +106,8 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     }
 
     /// <summary>
-    /// Whether the disk takes writes, as it was within <see cref="_writableFor"/>. One thread tries, whoever asks meanwhile: a disk that
-    /// hangs holds up nothing but that, and is told.
+    /// Why the disk is not writable; null if it is. The result is cached for <see cref="_writableFor"/>. Only one probe
+    /// runs at a time, so a hung disk blocks just one thread, and is reported.
     /// </summary>
     private string? Writable()
     {
@@ -116,7 +121,7 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
             }
         }
 
-        // A disk answers at once. While it does not, everybody is told what was so before.
+        // A healthy disk responds at once. Until it does, callers get the previous result.
         begun?.Wait(TimeLimit);
         lock (_trying)
         {

@@ -5,8 +5,8 @@ using RaftCluster.Node.Security;
 namespace RaftCluster.Node.Supervision;
 
 /// <summary>
-/// <c>raftcluster-node health</c>: asks the node that has the same options, for supervisors that run a program, as a container's
-/// health check does.
+/// The command <c>raftcluster-node health</c>. It queries the running node that has the same options, for supervisors
+/// that can only run a program, such as a container's health check.
 /// </summary>
 internal static class HealthCommand
 {
@@ -24,8 +24,8 @@ internal static class HealthCommand
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
-    /// <summary>Runs it.</summary>
-    /// <param name="words">The words after <c>health</c>.</param>
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>health</c>.</param>
     /// <param name="environment">The environment's variables.</param>
     /// <param name="output">Standard output.</param>
     /// <param name="error">Standard error.</param>

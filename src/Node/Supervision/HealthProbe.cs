@@ -4,24 +4,24 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Supervision;
 
-/// <summary>What a node said of its health.</summary>
-/// <param name="Passed">Whether it is well.</param>
-/// <param name="Text">What it said, or why it could not be asked.</param>
+/// <summary>The result of a health probe.</summary>
+/// <param name="Passed">Whether the node is healthy.</param>
+/// <param name="Text">The response body, or why the request failed.</param>
 internal readonly record struct HealthAnswer(bool Passed, string Text);
 
-/// <summary>Asks a node on this machine for its health, at the address on which it listens.</summary>
+/// <summary>Queries the health endpoints of a node on this machine, at the address on which it listens.</summary>
 internal sealed class HealthProbe : IDisposable
 {
-    /// <summary>Whether the process works.</summary>
+    /// <summary>The path that reports whether the process works.</summary>
     public const string Live = "/livez";
 
-    /// <summary>Whether it can serve.</summary>
+    /// <summary>The path that reports whether the node can serve.</summary>
     public const string Ready = "/readyz";
 
     private readonly HttpClient _http;
 
     /// <param name="options">The node's options.</param>
-    /// <param name="timeLimit">How long an answer may take.</param>
+    /// <param name="timeLimit">How long a response may take.</param>
     public HealthProbe(NodeOptions options, TimeSpan timeLimit) =>
         _http = new HttpClient(Handler(options.Security))
         {
@@ -29,9 +29,9 @@ internal sealed class HealthProbe : IDisposable
             Timeout = timeLimit,
         };
 
-    /// <summary>Asks.</summary>
+    /// <summary>Sends a probe.</summary>
     /// <param name="path">One of <see cref="Live"/> and <see cref="Ready"/>.</param>
-    /// <param name="token">Ends it.</param>
+    /// <param name="token">Cancels the request.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
     public async Task<HealthAnswer> AskAsync(string path, CancellationToken token)
     {
@@ -60,7 +60,9 @@ internal sealed class HealthProbe : IDisposable
         return handler;
     }
 
-    /// <summary>A node that listens on all addresses is asked over loopback.</summary>
+    /// <summary>
+    /// The URL for a listening address. A node that listens on all addresses is queried over loopback.
+    /// </summary>
     internal static Uri UrlOf(IPEndPoint listens)
     {
         var at = listens.Address;

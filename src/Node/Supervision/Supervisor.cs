@@ -5,37 +5,41 @@ using Microsoft.Extensions.Hosting.Systemd;
 namespace RaftCluster.Node.Supervision;
 
 /// <summary>
-/// The service manager that started this node, when it wants to be told how far the node is (<c>NOTIFY_SOCKET</c>, which systemd
-/// sets for a service of <c>Type=notify</c>). Where nobody wants to know, nobody is told.
+/// Reports the node's state to systemd, through the <c>NOTIFY_SOCKET</c> of a service with <c>Type=notify</c>. Without
+/// that socket it does nothing.
 /// </summary>
-/// <param name="log">Where it logs that it could not be told.</param>
+/// <param name="log">Gets a warning if a notification fails.</param>
 internal sealed partial class Supervisor(ILogger log)
 {
     private readonly SystemdNotifier _notifier = new();
 
-    /// <summary>Whether somebody wants to be told.</summary>
+    /// <summary>Whether a service manager expects notifications.</summary>
     public bool Listens => _notifier.IsEnabled;
 
-    /// <summary>The time without a heartbeat after which it ends this process; null when it waits for none.</summary>
+    /// <summary>
+    /// The time without a heartbeat after which systemd kills this process; null if there is no watchdog.
+    /// </summary>
     public static TimeSpan? WatchdogTimeout { get; } = WatchdogTimeoutOf(
         Environment.GetEnvironmentVariable("WATCHDOG_USEC"), Environment.GetEnvironmentVariable("WATCHDOG_PID"), Environment.ProcessId);
 
-    /// <summary>What the node does, in words: <c>systemctl status</c> shows them.</summary>
+    /// <summary>Sets the status text that <c>systemctl status</c> shows.</summary>
     public void Say(string status) => Tell($"STATUS={status}");
 
-    /// <summary>The node serves.</summary>
+    /// <summary>Reports that the node is serving.</summary>
     public void Ready(string status) => Tell($"READY=1\nSTATUS={status}");
 
-    /// <summary>It still does.</summary>
+    /// <summary>Sends a watchdog heartbeat.</summary>
     public void Live(string status) => Tell($"WATCHDOG=1\nSTATUS={status}");
 
-    /// <summary>It stops.</summary>
+    /// <summary>Reports that the node is stopping.</summary>
     public void Stopping(string status) => Tell($"STOPPING=1\nSTATUS={status}");
 
-    /// <summary>Reads what systemd says of its watchdog.</summary>
+    /// <summary>Parses systemd's watchdog variables.</summary>
     /// <param name="microseconds">The variable <c>WATCHDOG_USEC</c>.</param>
-    /// <param name="process">The variable <c>WATCHDOG_PID</c>: whom it is meant for; null for everyone.</param>
-    /// <param name="self">This process.</param>
+    /// <param name="process">
+    /// The variable <c>WATCHDOG_PID</c>, the process that the watchdog is for; null for any.
+    /// </param>
+    /// <param name="self">This process's id.</param>
     internal static TimeSpan? WatchdogTimeoutOf(string? microseconds, string? process, int self) =>
         (process is null || process == self.ToString(CultureInfo.InvariantCulture))
         && long.TryParse(microseconds, NumberStyles.None, CultureInfo.InvariantCulture, out var timeout)
@@ -56,7 +60,7 @@ internal sealed partial class Supervisor(ILogger log)
         }
         catch (SocketException deaf)
         {
-            // The manager draws its own conclusions from silence; a node that serves has no reason to end by itself.
+            // Only log it. The service manager acts on missing notifications, and a serving node has no reason to exit.
             LogDeaf(log, deaf.Message);
         }
     }

@@ -6,12 +6,12 @@ using RaftCluster.Node.Faults;
 namespace RaftCluster.Node.Supervision;
 
 /// <summary>
-/// Tells the service manager again and again that the node lives, and how it is. Before each sign the node asks its own API over
-/// its own port, as a client would: a process that only runs gives none.
+/// Sends periodic heartbeats, with the node's status, to the service manager. Before each one the node probes its own
+/// API through its port, as a client would, so a process that runs but does not respond sends none.
 /// </summary>
 internal sealed partial class WatchdogNotifier : IAsyncDisposable
 {
-    /// <summary>How often the words are renewed where nobody waits for signs.</summary>
+    /// <summary>How often the status text is updated if there is no watchdog.</summary>
     private static readonly TimeSpan _unhurried = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -21,7 +21,7 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         _running = BackgroundTasks.RunAsync(
             "watchdog", OnFailure.Restart, _ => RunAsync(options, supervisor, consensus, time, log), _stopping.Token);
 
-    /// <summary>Says that the node serves, and begins.</summary>
+    /// <summary>Reports that the node is ready, and starts the heartbeats.</summary>
     public static WatchdogNotifier Start(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
     {
         supervisor.Ready(Describe(options, consensus.Status));
@@ -36,7 +36,7 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    /// <summary>How a node is, in a line.</summary>
+    /// <summary>Describes the node's state in one line.</summary>
     internal static string Describe(NodeOptions options, ConsensusStatus status)
     {
         var does = status switch
@@ -58,7 +58,7 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
             return;
         }
 
-        // A third: one sign may be late.
+        // A third of the timeout, so that one heartbeat may be late.
         var every = Supervisor.WatchdogTimeout / 3 ?? _unhurried;
         using var probe = new HealthProbe(options, every);
         using var turns = new PeriodicTimer(every, time);

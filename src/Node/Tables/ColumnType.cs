@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>What the values of a column are.</summary>
+/// <summary>The JSON type of a column's values.</summary>
 internal enum ColumnType
 {
     String,
@@ -15,7 +15,7 @@ internal enum ColumnType
     Any,
 }
 
-/// <summary>How the types are written, and what is of them.</summary>
+/// <summary>The names of the column types, and the tests whether a value has a type.</summary>
 internal static class ColumnTypes
 {
     /// <summary>The names, in the order of the types.</summary>
@@ -32,7 +32,7 @@ internal static class ColumnTypes
         return at >= 0;
     }
 
-    /// <summary>Whether a value that begins with this token is of the type. Null is of none.</summary>
+    /// <summary>Whether a value that starts with this token has the type. Null has no type.</summary>
     public static bool Holds(this ColumnType type, JsonTokenType token) => (type, token) switch
     {
         (_, JsonTokenType.Null) => false,
@@ -45,10 +45,10 @@ internal static class ColumnTypes
         _ => false,
     };
 
-    /// <summary>Whether a value is of the type. Null is of none.</summary>
+    /// <summary>Whether a value has the type. Null has no type.</summary>
     public static bool Holds(this ColumnType type, in JsonElement value) => type.Holds(TokenOf(value.ValueKind));
 
-    /// <summary>What a value is, for whoever sent it where another was expected.</summary>
+    /// <summary>Names a value's type, for an error message.</summary>
     public static string Describe(in JsonElement value) => value.ValueKind switch
     {
         JsonValueKind.String => "a string",

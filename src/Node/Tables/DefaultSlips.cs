@@ -3,7 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Finds defaults that mean a time or an id as other databases write it, and would be stored as that word.</summary>
+/// <summary>
+/// Detects column defaults such as <c>current_timestamp</c> or <c>newid()</c>. In other databases they generate a time
+/// or an id, but here they would be stored as literal strings.
+/// </summary>
 internal static class DefaultSlips
 {
     /// <summary>Every release since 0.2.0 rejects these words.</summary>
@@ -40,13 +43,13 @@ internal static class DefaultSlips
     public static bool IsRejected(string word) => _rejected.ContainsKey(Bare(word));
 
     /// <summary>
-    /// Looks for such words. A word that is a column's default already stays, because a service may send its definition
-    /// at each start.
+    /// Checks the defaults of a definition for such words. A word that already is the column's default is accepted,
+    /// because a service may send its definition at each start.
     /// </summary>
-    /// <param name="json">A definition that was read and found sound.</param>
-    /// <param name="stored">The table as it is; null for none.</param>
-    /// <param name="warnings">One sentence for each word that is accepted.</param>
-    /// <returns>The first word that is rejected; null for none.</returns>
+    /// <param name="json">A definition that has already been validated.</param>
+    /// <param name="stored">The table's current definition; null for a new table.</param>
+    /// <param name="warnings">A warning for each suspicious word that is accepted.</param>
+    /// <returns>The error for the first rejected word; null for none.</returns>
     public static Fault? Find(JsonElement json, TableDefinition? stored, out ImmutableArray<string> warnings)
     {
         warnings = [];

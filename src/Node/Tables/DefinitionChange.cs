@@ -4,16 +4,18 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// What becomes of a definition that another one replaces. Rows that are there already stay as they are, so a change is
-/// taken only if each of them can be shown as the new definition says.
+/// Validates the change of a table's definition. Existing rows are never rewritten, so a change is accepted only if
+/// each of them can be presented under the new definition.
 /// </summary>
 internal static class DefinitionChange
 {
-    /// <summary>Decides a change.</summary>
-    /// <param name="before">The definition so far.</param>
-    /// <param name="wanted">The one that a caller sent.</param>
-    /// <param name="after">The one to keep: the wanted one, and what older rows show in the columns they lack.</param>
-    /// <returns>Why it can't be; null when it can.</returns>
+    /// <summary>Validates a change, and computes the definition to store.</summary>
+    /// <param name="before">The current definition.</param>
+    /// <param name="wanted">The requested definition.</param>
+    /// <param name="after">
+    /// The definition to store: the requested one, plus the values that older rows show in the columns they lack.
+    /// </param>
+    /// <returns>Why the change is not possible; null if it is.</returns>
     public static Fault? Decide(TableDefinition before, TableDefinition wanted, out TableDefinition after)
     {
         after = wanted;
@@ -39,7 +41,8 @@ internal static class DefinitionChange
             return null;
         }
 
-        // Only sites and copies keep rows by the rules. Uploads merge into plain rows.
+        // Only shared tables and tables without a leader store rows in a form that depends on the merge rules. Uploads
+        // merge into plain rows.
         var keepsByRules = before.Leaderless is not null || !(before.Sites.IsEmpty || wanted.Sites.IsEmpty);
         var columns = ImmutableArray.CreateBuilder<Column>(wanted.Columns.Length);
         for (var at = 0; at < wanted.Columns.Length; at++)

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// What a response says about the settings that a definition omits. Releases differ in what an omission means, so the
-/// node reports each case in which a caller may have expected something else.
+/// The notices in a response about settings that a requested definition omits. Releases differ in what an omission
+/// means, so the node reports each case in which a caller may have expected something else.
 /// </summary>
 /// <param name="Kept">The members that the table keeps although the request does not have them.</param>
 /// <param name="Warnings">Sentences for people.</param>
@@ -15,7 +15,7 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
 
     /// <summary>Compares a request with its effect.</summary>
     /// <param name="stated">The request.</param>
-    /// <param name="before">The definition so far; null for a new table.</param>
+    /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The definition that is stored.</param>
     public static DefinitionNotes Of(StatedDefinition stated, TableDefinition? before, TableDefinition after)
     {

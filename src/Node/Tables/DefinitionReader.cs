@@ -11,20 +11,20 @@ namespace RaftCluster.Node.Tables;
 /// <code>
 /// {"columns":[{"name":"age","type":"number","nullable":true,"default":0}],"key":"given","maxRows":1000,"maxBytes":1048576}
 /// </code>
-/// Every member may be left out: without columns rows are any JSON objects; keys are given; columns are not nullable
-/// and have no default. A default is <c>"now"</c>, <c>"uuid"</c> or any other constant; an
-/// object with <c>constant</c> alone stands for the constant in it, were it one of those two words. Of <c>kv</c> only the quota
-/// can be defined.
+/// Every member is optional. By default rows are any JSON objects, callers choose the keys, and columns are not nullable
+/// and have no default. A default is <c>"now"</c>, <c>"uuid"</c> or a constant. An object whose only member is
+/// <c>constant</c> wraps a constant, which may then be one of those two words. For <c>kv</c>, only the quota can be
+/// defined.
 /// </summary>
 internal static class DefinitionReader
 {
     private static readonly string[] _notForKv = ["columns", "key", "leaderless", "sites", "conflicts", "home"];
 
-    /// <summary>Reads what a caller sent, which is strict JSON already.</summary>
+    /// <summary>Parses and validates a caller's definition, which is already known to be strict JSON.</summary>
     /// <param name="table">The table's name, which the definition may repeat.</param>
     /// <param name="json">The definition.</param>
     /// <param name="definition">What was read.</param>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The validation error; null if there is none.</returns>
     public static Fault? Read(string table, JsonElement json, out TableDefinition definition)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
@@ -63,7 +63,7 @@ internal static class DefinitionReader
             ?? MergeDefinition.Check(definition) ?? LeaderlessDefinition.Check(definition, conflicts);
     }
 
-    /// <summary>Reads a default. Null is none.</summary>
+    /// <summary>Reads a default. JSON null means no default.</summary>
     public static ColumnDefault? ReadDefault(JsonElement json) => json.ValueKind switch
     {
         JsonValueKind.Null => null,
@@ -151,9 +151,12 @@ internal static class DefinitionReader
     private static Fault? ReadName(JsonElement json, out string? name)
     {
         name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
-        return name is null ? new Fault("", "is a string")
-            : Column.CheckName(name) is { } wrong ? new Fault("", wrong)
-            : null;
+        if (name is null)
+        {
+            return new Fault("", "is a string");
+        }
+
+        return Column.CheckName(name) is { } wrong ? new Fault("", wrong) : null;
     }
 
     private static Fault? ReadType(JsonElement json, out ColumnType? type)

@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Writes definitions, the way <see cref="DefinitionReader"/> reads them.</summary>
+/// <summary>
+/// Writes table definitions as JSON that <see cref="DefinitionReader"/> can read, in the forms for callers, for other
+/// sites and for storage.
+/// </summary>
 internal static class DefinitionWriter
 {
     private enum Form
@@ -14,14 +17,14 @@ internal static class DefinitionWriter
         Stored,
     }
 
-    /// <summary>Writes the members that a caller sees, into an object that is begun.</summary>
+    /// <summary>Writes the members that a caller sees into an open object.</summary>
     public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, Form.Shown);
 
-    /// <summary>The same for an item of the list of tables.</summary>
+    /// <summary>Writes the members for an item of the list of tables.</summary>
     public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
         Write(json, definition, Form.Listed);
 
-    /// <summary>The form that other sites are told.</summary>
+    /// <summary>The form that is sent to other sites.</summary>
     public static byte[] Told(TableDefinition definition) => JsonText.Write(json =>
     {
         json.WriteStartObject();
@@ -29,7 +32,7 @@ internal static class DefinitionWriter
         json.WriteEndObject();
     });
 
-    /// <summary>The form that is kept in <c>$tables</c>: always the same text for the same definition.</summary>
+    /// <summary>The form that is stored in <c>$tables</c>. The same definition always gives the same bytes.</summary>
     public static byte[] Stored(TableDefinition definition) => JsonText.Write(json =>
     {
         json.WriteStartObject();
@@ -100,7 +103,9 @@ internal static class DefinitionWriter
         json.WriteEndObject();
     }
 
-    /// <summary>A constant that would be read as something else goes into an object of its own.</summary>
+    /// <summary>
+    /// Writes a constant default, wrapped in an object if it would otherwise be read as something else.
+    /// </summary>
     private static void Write(Utf8JsonWriter json, ColumnDefault.Constant constant, Form form)
     {
         using var value = JsonDocument.Parse(constant.Json, StrictJson.Options);

@@ -7,12 +7,12 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// Finds tables by name in the rows that define them. Definitions change seldom, so it keeps those that it has read.
-/// For any thread.
+/// Looks up tables by name in the rows of <c>$tables</c>. Definitions seldom change, so the parsed ones are cached.
+/// Thread-safe.
 /// </summary>
 internal sealed class Definitions
 {
-    /// <summary>What a table counts beside its name and its stored definition.</summary>
+    /// <summary>The bytes charged for a table in addition to its name and its stored definition.</summary>
     public const int BytesBesideText = 256;
 
     private static readonly FrozenDictionary<string, Table> _builtIn = new[]
@@ -29,24 +29,27 @@ internal sealed class Definitions
     /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
     public long Most { get; set; } = MemoryPlan.OfProcess.Definitions;
 
-    /// <summary>How much of the budget the tables that exist take.</summary>
+    /// <summary>The part of the budget that the existing tables use.</summary>
     public static long BytesIn(IRowReader rows)
     {
         var size = rows.SizeOf(SystemTables.Tables);
         return size.Bytes + (size.Rows * BytesBesideText);
     }
 
-    /// <summary>How much of the budget a table takes whose stored definition has a length.</summary>
+    /// <summary>The part of the budget that one table uses, given the length of its stored definition.</summary>
     public static long BytesOf(string name, int length) => name.Length + length + BytesBesideText;
 
-    /// <summary>Reads a row of <see cref="SystemTables.Tables"/>, and keeps nothing.</summary>
+    /// <summary>Parses a row of <see cref="SystemTables.Tables"/>, without caching it.</summary>
     public static Table Read(string name, Row row) =>
         new(name, StoredDefinition.Read(row.Value), row.Revision, row.Created, row.Version)
         {
             Bytes = BytesOf(name, row.Value.Length),
         };
 
-    /// <summary>Finds a table, for its rows: the quota of <c>kv</c> is nothing to them, and not looked up.</summary>
+    /// <summary>
+    /// Finds a table in order to access its rows. For <c>kv</c> it does not look up the quota, which that does not
+    /// need.
+    /// </summary>
     /// <param name="rows">A view of the rows.</param>
     /// <param name="name">The table's name.</param>
     /// <param name="revision">As of which revision.</param>
@@ -54,7 +57,7 @@ internal sealed class Definitions
     public Table? Find(IRowReader rows, string name, long revision) =>
         _builtIn.TryGetValue(name, out var known) ? known : FindDefined(rows, name, revision);
 
-    /// <summary>Finds a table with all that is defined of it, the quota of <c>kv</c> too.</summary>
+    /// <summary>Finds a table with its complete definition, including the quota of <c>kv</c>.</summary>
     /// <inheritdoc cref="Find"/>
     public Table? FindWhole(IRowReader rows, string name, long revision) =>
         FindDefined(rows, name, revision) ?? _builtIn.GetValueOrDefault(name);
@@ -67,7 +70,7 @@ internal sealed class Definitions
     /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
     /// <param name="name">The table's name.</param>
     /// <param name="row">The row.</param>
-    /// <param name="rows">Its view, which tells whether the tables that exist need more than the budget.</param>
+    /// <param name="rows">The row's view, used to check whether the existing tables need more than the budget.</param>
     public Table Of(string name, Row row, IRowReader? rows = null)
     {
         if (_read.TryGetValue(name, out var read) && read.Revision == row.Revision)
@@ -80,7 +83,7 @@ internal sealed class Definitions
         {
             _kept += table.Bytes - (_read.GetValueOrDefault(name)?.Bytes ?? 0);
             _live = rows is not null && _kept > Most ? BytesIn(rows) : _live;
-            // The cache is not told when a table is dropped. It clears itself when it holds much more than the live
+            // The cache is not notified when a table is dropped. It clears itself when it holds much more than the live
             // tables need.
             if (_kept > Math.Max(Most, _live) + (Most / 4))
             {

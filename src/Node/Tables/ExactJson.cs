@@ -5,13 +5,18 @@ using System.Text.Unicode;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Writes what JSON or its readers would change: bytes that are no text, and numbers that JavaScript rounds.</summary>
+/// <summary>
+/// Writes values that plain JSON would distort: bytes that are not text, and numbers that JavaScript rounds.
+/// </summary>
 internal static class ExactJson
 {
-    /// <summary>Up to this number all whole ones are exact in a double.</summary>
+    /// <summary>All integers up to this one are exact in a double.</summary>
     private const long LongestExact = 1L << 53;
 
-    /// <summary>Writes a row's key as text in <c>key</c>, which programs expect, and beside it as base64 in <c>key64</c> when it is no UTF-8.</summary>
+    /// <summary>
+    /// Writes a row's key as text in <c>key</c>, which programs expect. If it is not UTF-8, also writes it as base64 in
+    /// <c>key64</c>.
+    /// </summary>
     public static void WriteKey(Utf8JsonWriter json, ReadOnlySpan<byte> key)
     {
         if (Utf8.IsValid(key))
@@ -32,7 +37,7 @@ internal static class ExactJson
         JsonText.WriteText(json, text);
     }
 
-    /// <summary>Writes a lease's id under a name; beside it as text when it is one that readers may round.</summary>
+    /// <summary>Writes a lease id as a number, and also as text if readers might round it.</summary>
     public static void WriteId(Utf8JsonWriter json, string name, long id)
     {
         json.WriteNumber(name, id);
@@ -45,7 +50,7 @@ internal static class ExactJson
     /// <summary>An id as text if readers may round it; otherwise null.</summary>
     public static string? TextOf(long id) => id > LongestExact ? id.ToString(CultureInfo.InvariantCulture) : null;
 
-    /// <summary>The members that <see cref="WriteId"/> writes, where JSON is put together as text.</summary>
+    /// <summary>The members that <see cref="WriteId"/> writes, for JSON that is built as a string.</summary>
     public static string OfId(string name, long id) => string.Create(
         CultureInfo.InvariantCulture, $"\"{name}\":{id}{(id > LongestExact ? $",\"{name}Text\":\"{id}\"" : "")}");
 }

@@ -1,25 +1,27 @@
 namespace RaftCluster.Node.Tables;
 
-/// <summary>What is wrong with something that was sent.</summary>
-/// <param name="Place">Where: <c>age</c>, <c>address.street</c>, <c>tags[3]</c>; empty for the whole.</param>
-/// <param name="Detail">What, in a sentence that needs no place.</param>
-/// <param name="Kind">In what way it is wrong.</param>
+/// <summary>A validation error in JSON that a caller sent.</summary>
+/// <param name="Place">
+/// The path of the invalid value: <c>age</c>, <c>address.street</c>, <c>tags[3]</c>; empty for the whole document.
+/// </param>
+/// <param name="Detail">What is wrong, in words that follow the path.</param>
+/// <param name="Kind">The kind of error.</param>
 internal sealed record Fault(string Place, string Detail, FaultKind Kind = FaultKind.Malformed)
 {
-    /// <summary>The same fault, of something that stands in a larger whole.</summary>
-    /// <param name="place">Where it stands there.</param>
+    /// <summary>The same error, with its path prefixed by that of the enclosing value.</summary>
+    /// <param name="place">The path of the enclosing value.</param>
     public Fault In(string place) => this with { Place = Places.Join(place, Place) };
 }
 
-/// <summary>In what way something is wrong.</summary>
+/// <summary>The kinds of validation errors.</summary>
 internal enum FaultKind
 {
-    /// <summary>It can't be understood, or stands where it can't.</summary>
+    /// <summary>The value is invalid, or not allowed at this path.</summary>
     Malformed,
 
-    /// <summary>It is fine but for its length.</summary>
+    /// <summary>The value is valid, but too long.</summary>
     TooLong,
 
-    /// <summary>It is fine, but this version does not have it.</summary>
+    /// <summary>The value is valid, but this version does not support it.</summary>
     NotSupported,
 }

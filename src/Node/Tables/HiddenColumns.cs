@@ -40,7 +40,10 @@ internal static class HiddenColumns
     private static List<string> Missing(TableDefinition one, TableDefinition other) =>
         [.. one.Columns.Select(static column => column.Name).Where(name => other.PlaceOf(name) < 0)];
 
-    /// <summary>The columns that the table's first rows have. A definition must not wait for a walk of all.</summary>
+    /// <summary>
+    /// Which of the columns appear in the table's first rows. Only those are read, because defining a table must not
+    /// wait for a full scan.
+    /// </summary>
     private static List<string> FindStored(IRowReader rows, string table, List<string> columns)
     {
         var stored = new HashSet<string>(StringComparer.Ordinal);

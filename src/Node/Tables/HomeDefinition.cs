@@ -6,11 +6,14 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Which site alone writes the rows of a shared table whose keys begin so.</summary>
-/// <param name="Prefix">How they begin. The longest of a key counts.</param>
+/// <summary>A home: the only site that may write the rows of a shared table with a certain key prefix.</summary>
+/// <param name="Prefix">The key prefix. If several match a key, the longest wins.</param>
 /// <param name="Site">The site.</param>
-/// <param name="Turn">Rises when it moves: of two that differ, the sites take the later.</param>
-/// <param name="From">The site that gave it away, whose writes the new one must have first; null when it was taken, or is the first.</param>
+/// <param name="Turn">A counter that increases when the home moves. If sites disagree, the higher one wins.</param>
+/// <param name="From">
+/// The site that handed the home over, whose writes the new home must receive first; null if it was taken by force, or
+/// never moved.
+/// </param>
 internal sealed record TableHome(string Prefix, string Site, long Turn, string? From);
 
 /// <summary>
@@ -18,7 +21,7 @@ internal sealed record TableHome(string Prefix, string Site, long Turn, string? 
 /// <code>
 /// {"sites":["eu","us"],"conflicts":"home","home":{"eu/":"eu","":"us"}}
 /// </code>
-/// Stored, and between sites, each has an object: <c>{"site":"us","turn":2,"from":"eu"}</c>.
+/// In storage and between sites, each prefix has an object: <c>{"site":"us","turn":2,"from":"eu"}</c>.
 /// </summary>
 internal static class HomeDefinition
 {
@@ -53,7 +56,7 @@ internal static class HomeDefinition
         return null;
     }
 
-    /// <summary>What a definition with homes must have, and one without can't.</summary>
+    /// <summary>Checks that homes are present and complete with the conflict rule home, and absent otherwise.</summary>
     public static Fault? Check(TableDefinition definition)
     {
         if (definition.Conflicts != ConflictRule.Home)
@@ -69,13 +72,13 @@ internal static class HomeDefinition
             : null;
     }
 
-    /// <summary>Decides a change that somebody asks for.</summary>
-    /// <param name="before">The definition so far; null for a new table.</param>
-    /// <param name="wanted">The one that a caller sent.</param>
+    /// <summary>Validates a requested change of the homes, and computes the homes to store.</summary>
+    /// <param name="before">The current definition; null for a new table.</param>
+    /// <param name="wanted">The requested definition.</param>
     /// <param name="own">This site.</param>
-    /// <param name="isForced">Whether homes of a site that is lost are taken from it.</param>
-    /// <param name="homes">What to keep.</param>
-    /// <returns>Why it can't be; null when it can.</returns>
+    /// <param name="isForced">Whether to take homes away from a lost site.</param>
+    /// <param name="homes">The homes to store.</param>
+    /// <returns>Why the change is not possible; null if it is.</returns>
     public static Fault? Decide(TableDefinition? before, TableDefinition wanted, string? own, bool isForced, out ImmutableArray<TableHome> homes)
     {
         homes = wanted.Homes;
@@ -100,7 +103,7 @@ internal static class HomeDefinition
                 continue;
             }
 
-            // The rows that are there are here when the table was not shared before.
+            // If the table had no homes before, its existing rows belong to this site.
             var holder = known.IsEmpty ? own : SiteOf(known, Encoding.UTF8.GetBytes(home.Prefix));
             if (holder == own && before is { Sharing.IsHeld: true } && !isForced)
             {
@@ -117,19 +120,23 @@ internal static class HomeDefinition
                     + $"for good, {AddForce}");
             }
 
-            decided.Add(new TableHome(home.Prefix, home.Site, (same?.Turn ?? 1) + 1, holder == own && before is not null && home.Site != own ? own : null));
+            var turn = (same?.Turn ?? 1) + 1;
+            var isHandedOver = holder == own && before is not null && home.Site != own;
+            decided.Add(new TableHome(home.Prefix, home.Site, turn, isHandedOver ? own : null));
         }
 
         homes = decided.ToImmutable();
         return null;
     }
 
-    /// <summary>What becomes of homes when another site tells its own.</summary>
-    /// <param name="mine">As they are known here.</param>
-    /// <param name="theirs">As they are known there.</param>
+    /// <summary>Merges the homes that another site reports into the local ones.</summary>
+    /// <param name="mine">The local homes.</param>
+    /// <param name="theirs">The other site's homes.</param>
     /// <param name="own">This site.</param>
-    /// <param name="teller">The other one. All that it had written when it told them is here.</param>
-    /// <param name="sites">The table's sites. Nothing more comes from a giver that is none of them.</param>
+    /// <param name="teller">The other site. Everything that it had written before this report has arrived here.</param>
+    /// <param name="sites">
+    /// The table's sites. No more writes arrive from a previous home that is not among them.
+    /// </param>
     public static ImmutableArray<TableHome> Merge(
         ImmutableArray<TableHome> mine, ImmutableArray<TableHome> theirs, string own, string teller,
         IEnumerable<string>? sites = null)
@@ -140,7 +147,7 @@ internal static class HomeDefinition
             var isLater = !merged.TryGetValue(home.Prefix, out var known)
                 || home.Turn > known.Turn
                 || (home.Turn == known.Turn && string.CompareOrdinal(home.Site, known.Site) > 0);
-            // To write before all that the last home wrote is here would make conflicts.
+            // Writing before all of the previous home's writes have arrived would cause conflicts.
             var mayTake = home.Site != own || home.From is null || home.From == teller
                 || sites?.Contains(home.From) == false;
             if (isLater && mayTake)
@@ -152,7 +159,10 @@ internal static class HomeDefinition
         return [.. merged.Values.OrderBy(static home => home.Prefix, StringComparer.Ordinal)];
     }
 
-    /// <summary>What a site begins with that hears of a table for the first time: it writes nothing yet that another gives it.</summary>
+    /// <summary>
+    /// The initial homes of a site that has just learned of a table. A home that is being handed to it stays with the
+    /// previous site for now.
+    /// </summary>
     public static ImmutableArray<TableHome> Begin(ImmutableArray<TableHome> theirs, string own) =>
         [.. theirs.Select(home => home.Site == own && home.From is { } from ? new TableHome(home.Prefix, from, home.Turn - 1, null) : home)];
 
@@ -172,9 +182,9 @@ internal static class HomeDefinition
     }
 
     /// <summary>Writes the member; nothing for a table without homes.</summary>
-    /// <param name="json">Where to.</param>
+    /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
-    /// <param name="whole">Whether other sites, or this one, are to read it.</param>
+    /// <param name="whole">Whether to include the turn and the previous site, for storage and for other sites.</param>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool whole)
     {
         if (definition.Homes.IsEmpty)

@@ -7,21 +7,23 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>JSON as it is kept: without spaces, text as text, and every number with the digits it came with.</summary>
+/// <summary>
+/// Writes JSON in its stored form: without spaces or needless escapes, and with the original digits of every number.
+/// </summary>
 internal static class JsonText
 {
     private const int Segment = 64 << 10;
 
-    /// <summary>How it is written.</summary>
+    /// <summary>The writer options for that form.</summary>
     public static JsonWriterOptions Options { get; } =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
-    /// <summary>A value by itself.</summary>
+    /// <summary>Serializes one value.</summary>
     public static byte[] Of(JsonElement value) => Write(json => WriteValue(json, value));
 
     /// <summary>
-    /// Writes a text. A long one goes in segments: the writer rents six times the length of what it escapes, and the
-    /// pool keeps that for each thread.
+    /// Writes a string. A long one is written in segments, because the writer rents six times the length of what it
+    /// escapes, and the pool keeps that for each thread.
     /// </summary>
     public static void WriteText(Utf8JsonWriter json, ReadOnlySpan<byte> text)
     {
@@ -77,7 +79,7 @@ internal static class JsonText
     /// The same JSON with each emoji as 4 bytes of UTF-8. The writer escapes such a character as a surrogate pair, which
     /// takes 12 bytes.
     /// </summary>
-    /// <param name="json">Strict JSON, so no surrogate stands alone.</param>
+    /// <param name="json">Strict JSON, which has no unpaired surrogates.</param>
     public static byte[] WithoutEscapedPairs(ReadOnlySpan<byte> json)
     {
         var text = new ArrayBufferWriter<byte>(json.Length);
@@ -104,7 +106,7 @@ internal static class JsonText
             (char)ushort.Parse(escape[2..6], NumberStyles.HexNumber, CultureInfo.InvariantCulture);
     }
 
-    /// <summary>What <paramref name="write"/> writes.</summary>
+    /// <summary>Returns the bytes that <paramref name="write"/> writes.</summary>
     public static byte[] Write(Action<Utf8JsonWriter> write)
     {
         var text = new ArrayBufferWriter<byte>(256);

@@ -6,7 +6,7 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// The part of a definition by which a table has no leader:
+/// Reads, validates and writes the part of a definition that makes a table leaderless:
 /// <code>
 /// {"leaderless":{"w":1,"r":1,"sloppy":true,"ttl":"30m"},"conflicts":"record"}
 /// </code>
@@ -46,9 +46,11 @@ internal static class LeaderlessDefinition
         return new Fault("", $"is one of {string.Join(", ", ConflictRules.Names)}");
     }
 
-    /// <summary>What a table without a leader can't have, and what only such a table can.</summary>
+    /// <summary>
+    /// Rejects settings that a table without a leader can't have, and conflict rules that a plain table can't have.
+    /// </summary>
     /// <param name="definition">The definition, as far as it was read.</param>
-    /// <param name="conflicts">What it says of conflicts; null for nothing.</param>
+    /// <param name="conflicts">The specified conflict rule; null if omitted.</param>
     public static Fault? Check(TableDefinition definition, ConflictRule? conflicts) =>
         definition.Leaderless is null
             ? conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty ? null
@@ -60,7 +62,10 @@ internal static class LeaderlessDefinition
         : definition.MaxBytes is not null ? new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes")
         : null;
 
-    /// <summary>Why one definition can't replace another; null when it can, as far as this part goes.</summary>
+    /// <summary>
+    /// Rejects a change that adds or removes <c>leaderless</c>, or that changes a conflict rule on which the stored
+    /// rows depend.
+    /// </summary>
     public static Fault? CheckChange(TableDefinition before, TableDefinition wanted) =>
         before.Leaderless is null != wanted.Leaderless is null
             ? new Fault("leaderless", before.Leaderless is null
@@ -71,7 +76,7 @@ internal static class LeaderlessDefinition
             : null;
 
     /// <summary>Writes the members; none for a table with a leader.</summary>
-    /// <param name="json">Where to.</param>
+    /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
     /// <param name="numbersOnly">
     /// Whether "all" is written as -1. The client of 0.2.0 reads only numbers, and one table must not break its list.
@@ -136,7 +141,7 @@ internal static class LeaderlessDefinition
         };
     }
 
-    /// <summary>The oldest entry format whose readers know all that a definition says of its copies.</summary>
+    /// <summary>The oldest entry format whose readers understand all of these settings.</summary>
     public static byte FormatOf(LeaderlessSettings? terms) => terms switch
     {
         { Partitions: > 0 } => EntryFormats.OfPlacement,

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// The part of a definition that says how columns are merged which several wrote:
+/// Reads and validates the part of a definition that says how concurrent writes to a column are merged:
 /// <code>
 /// {"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"stock","type":"number","merge":"sum"}]}
 /// </code>
@@ -21,7 +21,7 @@ internal static class MergeDefinition
             : new Fault("", $"is one of {string.Join(", ", ColumnRules.Names)}");
     }
 
-    /// <summary>Whether a column can be merged so.</summary>
+    /// <summary>Checks that a column's type and nullability suit its merge rule.</summary>
     public static Fault? Check(Column column)
     {
         var type = column.Merge switch
@@ -36,16 +36,16 @@ internal static class MergeDefinition
             : null;
     }
 
-    /// <summary>Where columns can be merged.</summary>
+    /// <summary>Checks that columns have merge rules only in a table whose conflict rule is merge.</summary>
     public static Fault? Check(TableDefinition definition) =>
         definition.IsFree || definition.Conflicts == ConflictRule.Merge || definition.Columns.All(static column => column.Merge == ColumnRule.Newest)
             ? null
             : new Fault("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
 
-    /// <summary>Whether a column adds up what several writers have.</summary>
+    /// <summary>Whether any column has the merge rule sum.</summary>
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
 
-    /// <summary>The rules of a table's columns.</summary>
+    /// <summary>The merge rules of the columns that do not use the default, newest.</summary>
     public static IReadOnlyDictionary<string, ColumnRule> RulesOf(TableDefinition definition) => definition.IsFree
         ? new Dictionary<string, ColumnRule>()
         : definition.Columns.Where(static column => column.Merge != ColumnRule.Newest).ToDictionary(static column => column.Name, static column => column.Merge, StringComparer.Ordinal);

@@ -10,8 +10,9 @@ namespace RaftCluster.Node.Tables;
 internal delegate Fault? ValueParser<T>(JsonElement json, out T value);
 
 /// <summary>
-/// Takes the members of a JSON object one by one. The first fault stays; what is taken after it is of no use. Every
-/// member must be taken by somebody.
+/// Reads and validates the members of a JSON object in a request, each at most once. It records the first error in
+/// <see cref="Fault"/>, and values read after that are meaningless. <see cref="End"/> rejects any member that was not
+/// read.
 /// </summary>
 internal sealed class ObjectReader
 {
@@ -21,7 +22,7 @@ internal sealed class ObjectReader
     private int _taken;
     private int _faultPosition;
 
-    /// <summary>Begins with an object, which is strict JSON already.</summary>
+    /// <summary>Starts reading an object, which was already checked to be strict JSON.</summary>
     /// <param name="json">The object.</param>
     /// <param name="inTextOrder">
     /// Whether to report the error that comes first in the text, instead of the first one found. A misspelled member is
@@ -39,16 +40,16 @@ internal sealed class ObjectReader
         _inTextOrder = inTextOrder;
     }
 
-    /// <summary>The first thing that is wrong; null when nothing is.</summary>
+    /// <summary>The first error; null if there is none.</summary>
     public Fault? Fault { get; private set; }
 
-    /// <summary>Whether a member is stated that has not been taken.</summary>
+    /// <summary>Whether a member is present and has not been read yet.</summary>
     public bool Has(string name) => Find(name, out _);
 
     /// <summary>What kind of value a member has; undefined when there is none.</summary>
     public JsonValueKind Kind(string name) => Find(name, out var value) ? value.ValueKind : JsonValueKind.Undefined;
 
-    /// <summary>Notes what is wrong with a member.</summary>
+    /// <summary>Records an error about a member, unless there is an earlier one.</summary>
     public void Fail(string name, string detail) => Fail(name, new Fault(name, detail));
 
     /// <summary>Notes what is wrong.</summary>
@@ -81,7 +82,7 @@ internal sealed class ObjectReader
         return value;
     }
 
-    /// <summary>Takes any value; null when there is none.</summary>
+    /// <summary>Reads a value of any kind; null when the member is missing.</summary>
     public JsonElement? Take(string name)
     {
         var isThere = Find(name, out var value);
@@ -95,7 +96,7 @@ internal sealed class ObjectReader
         return value;
     }
 
-    /// <summary>Takes any value, which must be there.</summary>
+    /// <summary>Reads a required value of any kind.</summary>
     public JsonElement Required(string name)
     {
         var value = Take(name);
@@ -107,10 +108,10 @@ internal sealed class ObjectReader
         return value ?? default;
     }
 
-    /// <summary>Takes a string; null when there is none.</summary>
+    /// <summary>Reads a string; null when the member is missing.</summary>
     public string? Text(string name) => TakeText(name)?.GetString();
 
-    /// <summary>Takes a string as UTF-8; null when there is none.</summary>
+    /// <summary>Reads a string as UTF-8; null when the member is missing.</summary>
     public byte[]? Utf8(string name)
     {
         if (TakeText(name) is not { } value)
@@ -118,12 +119,12 @@ internal sealed class ObjectReader
             return null;
         }
 
-        // Strict JSON is UTF-8 itself: without escapes, the text is what stands between the quotes.
+        // Strict JSON is UTF-8 itself: without escapes, the text is the bytes between the quotes.
         var text = JsonMarshal.GetRawUtf8Value(value)[1..^1];
         return text.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(value.GetString()!) : text.ToArray();
     }
 
-    /// <summary>Takes a switch; off when there is none.</summary>
+    /// <summary>Reads a Boolean; false when the member is missing.</summary>
     public bool Switch(string name)
     {
         if (Take(name) is not { } value)
@@ -139,7 +140,7 @@ internal sealed class ObjectReader
         return value.ValueKind == JsonValueKind.True;
     }
 
-    /// <summary>Takes a whole number within bounds; null when there is none.</summary>
+    /// <summary>Reads an integer within bounds; null when the member is missing.</summary>
     public long? Whole(string name, long least, long most)
     {
         if (Take(name) is not { } value)
@@ -156,7 +157,7 @@ internal sealed class ObjectReader
         return null;
     }
 
-    /// <summary>Takes bytes as base64; null when there are none.</summary>
+    /// <summary>Reads bytes as base64; null when the member is missing.</summary>
     public byte[]? Base64(string name)
     {
         if (TakeText(name) is not { } value)
@@ -164,7 +165,7 @@ internal sealed class ObjectReader
             return null;
         }
 
-        // Lines, as base64 is often printed, are fine.
+        // Line breaks are accepted, because base64 is often printed with them.
         var text = value.GetString()!;
         var bytes = new byte[text.Length];
         if (Convert.TryFromBase64String(text, bytes, out var length))
@@ -176,7 +177,7 @@ internal sealed class ObjectReader
         return null;
     }
 
-    /// <summary>Refuses what nobody took.</summary>
+    /// <summary>Rejects what nobody took.</summary>
     public void End()
     {
         if (_json.ValueKind != JsonValueKind.Object || _json.GetPropertyCount() == _taken)

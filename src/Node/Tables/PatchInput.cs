@@ -5,14 +5,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Checks what is to be merged into a row (RFC 7396): whatever the row is, the merged one must fit its table.</summary>
+/// <summary>
+/// Validates a merge patch (RFC 7396), so that the patched row fits its table whatever the row contains.
+/// </summary>
 internal static class PatchInput
 {
     /// <summary>Reads a patch.</summary>
     /// <param name="definition">The table's definition.</param>
-    /// <param name="json">What was sent, which is strict JSON already.</param>
+    /// <param name="json">The caller's patch, which is already known to be strict JSON.</param>
     /// <param name="patch">The patch to propose.</param>
-    /// <returns>What is wrong with it, a column's fault at the column's name; null when nothing is.</returns>
+    /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
     public static Fault? Read(TableDefinition definition, JsonElement json, out byte[] patch)
     {
         patch = [];
@@ -33,7 +35,7 @@ internal static class PatchInput
         return null;
     }
 
-    /// <summary>Reads a patch into an operation that names only its row so far.</summary>
+    /// <summary>Validates a patch, and fills it into an operation that so far has only its table and key.</summary>
     /// <returns>As <see cref="Read"/>.</returns>
     public static Fault? Bind(TableDefinition definition, JsonElement json, Moment moment, ref Operation.Patch patch)
     {
@@ -42,7 +44,7 @@ internal static class PatchInput
             return fault;
         }
 
-        // No patch may raise the state version: that would end the way back to 0.2.0.
+        // A patch must not raise the state version, because that would prevent a downgrade to 0.2.0.
         var missing = moment.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
         var isBounded = moment.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
         patch = patch with

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>The cluster, as far as a table's numbers of copies must fit it.</summary>
+/// <summary>The facts about the cluster that a table's replica counts are validated against.</summary>
 /// <param name="Voters">How many voters it has.</param>
 /// <param name="Members">How many of its members have a weight.</param>
 /// <param name="MayPlace">Whether all members know placed tables.</param>
@@ -44,10 +44,12 @@ internal static class PlacedDefinition
                 "", $"is a power of two from 1 to {CopyKey.MostPartitions}; without it there are {UsualPartitions}");
     }
 
-    /// <summary>Decides whether a table is placed, and refuses numbers that the cluster does not have.</summary>
-    /// <param name="before">The table's terms so far; null for a new table.</param>
+    /// <summary>
+    /// Decides whether a table is placed, and rejects replica counts and quorums that the cluster is too small for.
+    /// </summary>
+    /// <param name="before">The table's current settings; null for a new table.</param>
     /// <param name="cluster">The cluster.</param>
-    /// <param name="wanted">What was stated; afterwards what is to be stored.</param>
+    /// <param name="wanted">The requested settings; on return, those to store.</param>
     public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings wanted)
     {
         var isPlaced = before is null ? wanted.N > 0 && cluster.MayPlace : before.Partitions > 0;
@@ -61,7 +63,7 @@ internal static class PlacedDefinition
             ? wanted with { N = wanted.N ?? before!.N, Partitions = partitions }
             : wanted with { N = null };
 
-        // A table of all voters keeps the numbers that it had before the cluster shrank.
+        // A table on all voters may keep the quorums that it had before the cluster shrank.
         var (copies, what) = isPlaced ? (wanted.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
         if (wanted.W > copies && (isPlaced || wanted.W != before?.W))
         {

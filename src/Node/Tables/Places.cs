@@ -2,23 +2,25 @@ using System.Globalization;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>How a place in a JSON text is written: members by their names, items by their numbers.</summary>
+/// <summary>
+/// Builds the paths that validation errors use to point into JSON, such as <c>address.street</c> or <c>tags[3]</c>.
+/// </summary>
 internal static class Places
 {
-    /// <summary>A name may be as long as its text; what is told of it need not.</summary>
+    /// <summary>Longer member names are truncated, because a name can be as long as the whole document.</summary>
     private const int LongestName = 100;
 
-    /// <summary>A member of an object.</summary>
+    /// <summary>The path of an object's member.</summary>
     public static string Member(string place, string name)
     {
         name = name.Length > LongestName ? name[..LongestName] + "…" : name;
         return place.Length == 0 ? name : $"{place}.{name}";
     }
 
-    /// <summary>An item of an array.</summary>
+    /// <summary>The path of an array's item.</summary>
     public static string Item(string place, int at) => string.Create(CultureInfo.InvariantCulture, $"{place}[{at}]");
 
-    /// <summary>A place within a place.</summary>
+    /// <summary>Appends a relative path to another path.</summary>
     public static string Join(string outer, string inner) =>
         outer.Length == 0 ? inner
         : inner.Length == 0 ? outer

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Filters that a row must all pass.</summary>
+/// <summary>A set of column filters, all of which a row must pass.</summary>
 internal sealed class RowFilter
 {
     private readonly List<(byte[] Column, Comparison Comparison, ReadOnlyMemory<byte> Operand, ReadOnlyMemory<byte> Text)> _terms = [];
@@ -15,8 +15,8 @@ internal sealed class RowFilter
     {
     }
 
-    /// <summary>Makes a filter of a table's rows.</summary>
-    /// <returns>What is wrong with it in this table; null when nothing is.</returns>
+    /// <summary>Binds filters to a table's definition.</summary>
+    /// <returns>The validation error; null if there is none.</returns>
     public static Fault? Bind(IEnumerable<Where> wheres, TableDefinition definition, out RowFilter filter)
     {
         filter = new RowFilter();
@@ -33,8 +33,8 @@ internal sealed class RowFilter
         return null;
     }
 
-    /// <summary>Whether a row passes; a member it lacks is null.</summary>
-    /// <param name="row">The row's JSON object, as it is shown.</param>
+    /// <summary>Whether a row passes. A missing member counts as null.</summary>
+    /// <param name="row">The row's JSON object, as readers see it.</param>
     public bool Accepts(ReadOnlyMemory<byte> row)
     {
         foreach (var (column, comparison, operand, text) in _terms)

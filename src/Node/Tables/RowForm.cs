@@ -2,22 +2,24 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>How a table's rows are shown: bytes as they are, or JSON as the table's definition says.</summary>
+/// <summary>
+/// How a table's rows are presented to a caller: as raw bytes, or as JSON shaped by the table's definition.
+/// </summary>
 /// <remarks>For one thread.</remarks>
 internal sealed class RowForm(Table table)
 {
     private readonly RowShape? _shape = table.IsOpaque ? null : new RowShape(table.Definition);
 
-    /// <summary>Whether values are JSON, and stand in other JSON as they are.</summary>
+    /// <summary>Whether values are JSON, and so can be embedded in a JSON response.</summary>
     public bool IsJson => _shape is not null;
 
-    /// <summary>The milliseconds that the rows' leases have left, by their ids; null when that is not shown.</summary>
+    /// <summary>The remaining milliseconds of the rows' leases, by lease id; null if the response omits them.</summary>
     public IReadOnlyDictionary<long, long>? LeaseTimes { get; init; }
 
     /// <summary>Whether the caller may read the tokens, but not the hashes of their passwords.</summary>
     public bool HidesPasswords { get; init; }
 
-    /// <summary>The value that is shown. A row that was read without its value has none.</summary>
+    /// <summary>The value to return to the caller. It is empty for a row that was read without its value.</summary>
     public ReadOnlyMemory<byte> ValueOf(Row row)
     {
         if (HidesPasswords)

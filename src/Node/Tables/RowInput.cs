@@ -5,17 +5,17 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// Turns the JSON that a caller sent into the row that is kept: every column in the definition's order, defaults
-/// settled. So a column that a kept row lacks is younger than the row.
+/// Validates a caller's JSON and turns it into the stored row, with every column in the definition's order and defaults
+/// filled in. So if a stored row lacks a column, that column was added later.
 /// </summary>
 internal static class RowInput
 {
     /// <summary>Reads a row.</summary>
     /// <param name="definition">The table's definition.</param>
-    /// <param name="json">What was sent, which is strict JSON already.</param>
-    /// <param name="moment">What defaults are settled to.</param>
-    /// <param name="row">The row to keep.</param>
-    /// <returns>What is wrong with it, a column's fault at the column's name; null when nothing is.</returns>
+    /// <param name="json">The caller's row, which is already known to be strict JSON.</param>
+    /// <param name="moment">The source of generated defaults.</param>
+    /// <param name="row">The row to store.</param>
+    /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
     public static Fault? Read(TableDefinition definition, JsonElement json, Moment moment, out byte[] row)
     {
         row = [];
@@ -50,11 +50,11 @@ internal static class RowInput
         return Missing(definition, stated) ?? Write(definition, stated, moment, out row);
     }
 
-    /// <summary>A row is an object, and so is what is merged into one.</summary>
+    /// <summary>Checks that a row or a patch is a JSON object.</summary>
     public static Fault? CheckObject(in JsonElement json) =>
         json.ValueKind == JsonValueKind.Object ? null : new Fault("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
 
-    /// <summary>Whether a value may stand in a column.</summary>
+    /// <summary>Checks that a value is valid for a column.</summary>
     public static Fault? Check(Column column, in JsonElement value)
     {
         if (value.ValueKind == JsonValueKind.Null)

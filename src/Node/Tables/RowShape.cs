@@ -3,21 +3,24 @@ using System.Text.Json;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// Shows a kept row as its table's definition says. A row that was written under another one lacks the columns that
-/// were added since, and has those that were removed; it is not rewritten, but shaped each time it is read.
+/// Presents a stored row under its table's current definition. A row from an older definition lacks the columns that
+/// were added since, and has those that were removed. It is never rewritten in the store, but reshaped each time it is
+/// read.
 /// </summary>
-/// <remarks>For one thread: it keeps its room from row to row.</remarks>
+/// <remarks>Not thread-safe: it reuses its buffer from row to row.</remarks>
 internal sealed class RowShape(TableDefinition definition)
 {
-    /// <summary>Where each column's value stands in the row at hand; a length of 0 for nowhere.</summary>
+    /// <summary>The location of each column's value in the current row; the length is 0 if it is absent.</summary>
     private readonly (int Start, int Length)[] _values = new (int, int)[definition.IsFree ? 0 : definition.Columns.Length];
 
     /// <inheritdoc cref="TableDefinition.MostAdded"/>
     public long MostAdded => definition.MostAdded;
 
-    /// <summary>The row as it is shown.</summary>
-    /// <param name="row">The row as it is kept.</param>
-    /// <returns>The same bytes when nothing is to be done, which is so for every row of the present definition.</returns>
+    /// <summary>Returns the row as readers see it.</summary>
+    /// <param name="row">The stored row.</param>
+    /// <returns>
+    /// The same bytes if nothing has to change, as for every row written under the current definition.
+    /// </returns>
     public ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> row) =>
         definition.IsFree || Find(row.Span) ? row : Rewrite(row);
 
@@ -53,7 +56,9 @@ internal sealed class RowShape(TableDefinition definition)
         return isSame && next == _values.Length;
     }
 
-    /// <summary>A value of a column that was removed, and came again as another, is not shown in it.</summary>
+    /// <summary>
+    /// False for a value that a dropped column of the same name left, if it does not fit the new column.
+    /// </summary>
     private static bool IsShown(Column column, JsonTokenType token) =>
         column.Type.Holds(token) || (token == JsonTokenType.Null && column.Nullable);
 

@@ -2,13 +2,15 @@ using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>How long a row without a leader lives, as requests and definitions state it.</summary>
+/// <summary>
+/// Parses the time to live of a row in a table without a leader, as requests and definitions specify it.
+/// </summary>
 internal static class RowTtl
 {
-    /// <summary>What it looks like, for messages.</summary>
+    /// <summary>The expected form, for error messages.</summary>
     public const string Form = "a time from 100ms to 365d, as 30m, or never";
 
-    /// <summary>The time in milliseconds; 0 for ever, and null for a text that is none.</summary>
+    /// <summary>The TTL in milliseconds; 0 for no expiry, and null for invalid text.</summary>
     public static long? Read(string text)
     {
         if (text.Equals("never", StringComparison.OrdinalIgnoreCase))

@@ -8,19 +8,22 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// Bounds a write to shared tables before it enters the log. Every node of every site holds several objects for each
-/// element while it merges, and no node can refuse then.
+/// Limits the size of a merged row of a shared table before a write enters the log. Every node of every site allocates
+/// several objects for each element while it merges, and can no longer reject the write then.
 /// </summary>
 internal static class SharedLimits
 {
-    /// <summary>The columns, elements and members of a row: 64 for each MiB of the heap, as without a leader.</summary>
+    /// <summary>
+    /// The maximum number of columns, elements and members of a row: 64 for each MiB of the heap, as in tables without
+    /// a leader.
+    /// </summary>
     public static long MostItems { get; } = MemoryPlan.OfProcess.MergedItems;
 
-    /// <summary>Refuses a whole row.</summary>
+    /// <summary>Rejects a complete row that exceeds the limit.</summary>
     public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>
         IsBounded(definition) && MergedItems.Count(definition.Forms, row) > most ? TooMany(most) : null;
 
-    /// <summary>Refuses patches of one row by which it grows beyond the bound.</summary>
+    /// <summary>Rejects patches that would grow one row beyond the limit.</summary>
     public static Fault? CheckPatches(
         IRowReader rows, TableDefinition definition, IReadOnlyList<Operation.Patch> patches, long most)
     {
@@ -50,7 +53,7 @@ internal static class SharedLimits
         return null;
     }
 
-    /// <summary>Refuses a branch of a transaction, whose patches of one row count together.</summary>
+    /// <summary>Checks the patches in a branch of a transaction. Patches of the same row count together.</summary>
     public static Fault? CheckBranch(
         IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long most) => branch
         .OfType<Operation.Patch>()
@@ -62,7 +65,7 @@ internal static class SharedLimits
     public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json) =>
         MergedItems.Count(definition.Forms, json);
 
-    /// <summary>Whether the bound holds for the rows of a table.</summary>
+    /// <summary>Whether the limit applies to a table.</summary>
     public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 

@@ -7,15 +7,19 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>A cluster's own notes on a table that it shares.</summary>
-/// <param name="Edition">Rises when the definition changes. The sites take the highest, from whichever site has it.</param>
+/// <summary>A cluster's local metadata about a table that it shares.</summary>
+/// <param name="Edition">
+/// Increases when the definition changes. All sites adopt the definition with the highest edition.
+/// </param>
 /// <param name="Since">The last revision before the sharing.</param>
-/// <param name="Base">The origin of the rows that were there then. Each sharing draws a new one.</param>
-/// <param name="IsHeld">Whether this site must hear all others before it writes the rows whose home it is.</param>
+/// <param name="Base">
+/// The origin id of the rows that existed at that revision. Each sharing generates a new one.
+/// </param>
+/// <param name="IsHeld">Whether this site must hear from all others before it writes the rows whose home it is.</param>
 internal readonly record struct TableSharing(long Edition, long Since, ulong Base, bool IsHeld = false);
 
 /// <summary>
-/// The part of a definition by which several clusters share a table:
+/// Reads, validates and writes the part of a definition that shares a table among several clusters:
 /// <code>
 /// {"sites":["eu","us"],"conflicts":"newest"}
 /// </code>
@@ -49,14 +53,14 @@ internal static class SitesDefinition
         return null;
     }
 
-    /// <summary>What a shared table can't have.</summary>
+    /// <summary>Rejects settings that a shared table can't have.</summary>
     public static Fault? Check(TableDefinition definition) =>
         definition.Sites.IsEmpty ? null
         : definition.Leaderless is not null ? new Fault("sites", "can't share a table without a leader: a table is one of the two")
         : definition.Key == TableKey.Revision ? new Fault("key", "can't be revision in a shared table: two sites would make the same keys")
         : null;
 
-    /// <summary>Whether two definitions say the same of the rows, whichever sites have and write them.</summary>
+    /// <summary>Whether two definitions are equal apart from their sites and homes.</summary>
     public static bool IsSameShape(TableDefinition one, TableDefinition other) =>
         DefinitionWriter.Told(one with { Homes = other.Homes, Sites = other.Sites }).AsSpan().SequenceEqual(DefinitionWriter.Told(other));
 
@@ -65,7 +69,7 @@ internal static class SitesDefinition
         ? definition with { Sites = rest, Sharing = definition.Sharing with { Edition = definition.Sharing.Edition + (rest[0] == own ? 1 : 0) } }
         : Unshared(definition);
 
-    /// <summary>The definition of a table that is this cluster's alone again.</summary>
+    /// <summary>The definition of a table that is no longer shared.</summary>
     public static TableDefinition Unshared(TableDefinition definition) => definition with
     {
         Sites = [],

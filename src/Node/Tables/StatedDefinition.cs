@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>A definition as a request has it, before it is compared with the table.</summary>
+/// <summary>A definition as a request specifies it, before it is compared with the existing table.</summary>
 /// <param name="Definition">The definition, with defaults for the members that the request omits.</param>
 /// <param name="HasSites">Whether the request has <c>sites</c>. An empty list ends a sharing.</param>
 /// <param name="HasTtl">Whether the request has <c>leaderless.ttl</c>.</param>
@@ -14,9 +14,9 @@ internal sealed record StatedDefinition(
     /// <summary>Reads the body of a request.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="json">The body, which is strict JSON already.</param>
-    /// <param name="stored">The table's definition so far; null for a new table.</param>
+    /// <param name="stored">The table's current definition; null for a new table.</param>
     /// <param name="stated">What was read.</param>
-    /// <returns>What is wrong with the body; null when nothing is.</returns>
+    /// <returns>The validation error; null if there is none.</returns>
     public static Fault? Read(string table, JsonElement json, TableDefinition? stored, out StatedDefinition stated)
     {
         stated = new StatedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, []);

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// Reads definitions back from <c>$tables</c>, where a column may have one member more: what rows show that are older
-/// than it.
+/// Parses the definitions stored in <c>$tables</c>. A stored column can have one extra member: the value that rows
+/// older than the column show.
 /// </summary>
 internal static class StoredDefinition
 {
@@ -15,7 +15,7 @@ internal static class StoredDefinition
     public const string Earlier = "earlier";
 
     /// <summary>Reads a stored definition.</summary>
-    /// <exception cref="InvariantException">It is none that this code or an older version of it wrote.</exception>
+    /// <exception cref="InvariantException">No version of this code wrote it.</exception>
     public static TableDefinition Read(ReadOnlyMemory<byte> stored)
     {
         using var document = JsonDocument.Parse(stored, StrictJson.Options);

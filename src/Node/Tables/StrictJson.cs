@@ -8,36 +8,38 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// What JSON must be beyond its grammar to be kept: every reader of it has to see the same thing. So a member that is
-/// there twice is refused, of which some take the first and some the last; half of a surrogate pair, which is no text;
-/// a number that is longer than any sum; and nesting that some would not follow.
+/// Rejects JSON that is grammatical, but that parsers could read differently: duplicate members (some take the first
+/// and some the last), unpaired surrogates, numbers longer than any sum, and nesting deeper than some parsers allow.
 /// </summary>
 internal static class StrictJson
 {
-    /// <summary>How deep objects and arrays may nest: well within the 64 that most parsers follow, with room for what a row stands in.</summary>
+    /// <summary>
+    /// The maximum nesting of objects and arrays. It is well below the 64 that most parsers allow, because responses
+    /// nest the rows further.
+    /// </summary>
     public const int MaximumDepth = 48;
 
-    /// <summary>The most characters a number may have: those of the longest sum, with its sign and point.</summary>
+    /// <summary>The maximum length of a number: that of the longest sum, with its sign and point.</summary>
     public const int LongestNumber = 2002;
 
-    /// <summary>The largest exponent, and with a minus the smallest.</summary>
+    /// <summary>The maximum absolute value of an exponent.</summary>
     public const int LargestExponent = 400;
 
     /// <summary>
-    /// The most values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that doubles, and
-    /// the pool keeps every size of that buffer for each thread.
+    /// The maximum number of values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that
+    /// doubles, and the pool keeps every size of that buffer for each thread.
     /// </summary>
     private static readonly long _mostTokens = MemoryPlan.OfProcess.JsonTokens;
 
-    /// <summary>What the JSON of a request may be: no comments, no comma too many.</summary>
+    /// <summary>The parser options for requests: no comments, and no trailing commas.</summary>
     public static JsonDocumentOptions Options { get; } = new() { MaxDepth = MaximumDepth + 8 };
 
-    /// <summary>Looks for the first fault.</summary>
+    /// <summary>Returns the first validation error.</summary>
     /// <param name="json">The text.</param>
     /// <returns>Null when there is none.</returns>
     public static Fault? Check(ReadOnlySpan<byte> json) => Check(json, _mostTokens);
 
-    /// <summary>Looks for the first fault, with a limit of values, names and brackets.</summary>
+    /// <summary>Returns the first validation error, with a given limit on values, names and brackets.</summary>
     public static Fault? Check(ReadOnlySpan<byte> json, long mostTokens)
     {
         if (!Utf8.IsValid(json))
@@ -87,12 +89,12 @@ internal static class StrictJson
         return at + 1;
     }
 
-    /// <summary>Where the reading has come, and which names the objects around it have had.</summary>
+    /// <summary>Tracks the current path, and the member names seen in each enclosing object.</summary>
     private sealed class Walk
     {
         private readonly Stack<Level> _levels = new();
 
-        /// <summary>The names of objects that ended, to be used again.</summary>
+        /// <summary>The name sets of finished objects, for reuse.</summary>
         private readonly Stack<HashSet<string>> _spare = new();
 
         public string Place

@@ -5,42 +5,42 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Tables;
 
-/// <summary>Who makes a table's keys.</summary>
+/// <summary>Who chooses the keys of a table's rows.</summary>
 internal enum TableKey
 {
     /// <summary>The caller, or the leader (a UUID) for a row that is posted.</summary>
     Given,
 
-    /// <summary>The cluster: a row's key is the revision that made it, as 19 digits.</summary>
+    /// <summary>The cluster: a row's key is the revision that created it, as 19 digits.</summary>
     Revision,
 }
 
-/// <summary>What a table without a leader asks of the nodes that hold its copies, unless a request says otherwise.</summary>
+/// <summary>The replication settings of a table without a leader. A request can override the quorums.</summary>
 /// <param name="W">How many disks must have a write; null for a majority.</param>
-/// <param name="R">How many copies must answer a read; null for a majority.</param>
-/// <param name="Sloppy">Whether fewer are enough when the others are out of reach.</param>
-/// <param name="N">How many copies a row has. It is stored for a placed table alone.</param>
+/// <param name="R">How many replicas must respond to a read; null for a majority.</param>
+/// <param name="Sloppy">Whether fewer are enough when the others are unreachable.</param>
+/// <param name="N">The number of replicas of each row. It is stored only for a placed table.</param>
 internal sealed record LeaderlessSettings(int? W = null, int? R = null, bool Sloppy = false, int? N = null)
 {
-    /// <summary>Stands for all copies, however many those are.</summary>
+    /// <summary>The value that means all replicas, however many there are.</summary>
     public const int All = -1;
 
     /// <summary>How many partitions a placed table has; 0 for a table of all voters.</summary>
     public int Partitions { get; init; }
 
-    /// <summary>How long a row lives whose writer does not say, in milliseconds; 0 for ever.</summary>
+    /// <summary>The default TTL of a row, in milliseconds; 0 for no expiry.</summary>
     public long TtlMs { get; init; }
 }
 
-/// <summary>What the rows of a table are.</summary>
+/// <summary>A table's schema and settings: its columns, keys, quota and replication.</summary>
 /// <param name="Columns">The columns, in the order rows show them; default for a table whose rows are any JSON objects.</param>
-/// <param name="Key">Who makes the keys.</param>
+/// <param name="Key">Who chooses the keys.</param>
 internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey Key)
 {
-    /// <summary>The most rows it may hold; null for any number.</summary>
+    /// <summary>The maximum number of rows; null for no limit.</summary>
     public long? MaxRows { get; init; }
 
-    /// <summary>The most bytes its rows' keys and values may take, as they are kept; null for any.</summary>
+    /// <summary>The maximum bytes of stored keys and values; null for no limit.</summary>
     public long? MaxBytes { get; init; }
 
     /// <summary>How it works without a leader; null for a table whose rows the leader writes.</summary>
@@ -49,16 +49,18 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>The clusters that share it, by the names of their sites; none for a table of this cluster alone.</summary>
     public ImmutableArray<string> Sites { get; init; } = [];
 
-    /// <summary>This cluster's notes on the sharing; of no meaning without <see cref="Sites"/>.</summary>
+    /// <summary>This cluster's metadata about the sharing; meaningful only with <see cref="Sites"/>.</summary>
     public TableSharing Sharing { get; init; }
 
-    /// <summary>Which sites write its rows, by how the keys begin; none unless <see cref="Conflicts"/> is <see cref="ConflictRule.Home"/>.</summary>
+    /// <summary>
+    /// Which site writes which key prefix; empty unless <see cref="Conflicts"/> is <see cref="ConflictRule.Home"/>.
+    /// </summary>
     public ImmutableArray<TableHome> Homes { get; init; } = [];
 
-    /// <summary>What becomes of writes that did not know of each other; of meaning in a table without a leader, and in a shared one.</summary>
+    /// <summary>How concurrent writes are resolved, in a table without a leader and in a shared one.</summary>
     public ConflictRule Conflicts { get; init; }
 
-    /// <summary>The most columns a table has.</summary>
+    /// <summary>The maximum number of columns.</summary>
     public const int MostColumns = 1000;
 
     private readonly FrozenDictionary<string, int> _places = PlacesOf(Columns);
@@ -83,23 +85,23 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
         static column => column.Name, static column => new ColumnForm(column.Merge, column.Earlier),
         StringComparer.Ordinal);
 
-    /// <summary>The most bytes that defaults add to a row that is written.</summary>
+    /// <summary>The maximum bytes that defaults add to a row when it is written.</summary>
     public long BytesOfDefaults => (_lengths ??= Measure()).OfDefaults;
 
-    /// <summary>The most bytes that the defaults of added columns add to a row that is shown.</summary>
+    /// <summary>The maximum bytes that the defaults of added columns add to a row when it is read.</summary>
     public long MostAdded => (_lengths ??= Measure()).OfAdded;
 
-    /// <summary>The place of a column; negative when there is none of this name.</summary>
+    /// <summary>The index of a column; negative if there is none of this name.</summary>
     public int PlaceOf(string column) => _places.TryGetValue(column, out var at) ? at : -1;
 
-    /// <summary>The value, as JSON, that rows show in a column that is younger than they are; empty for none.</summary>
+    /// <summary>The JSON value that readers see in rows older than a column; empty for none.</summary>
     public ReadOnlyMemory<byte> EarlierOf(string column) => PlaceOf(column) is >= 0 and var at ? Columns[at].Earlier : default;
 
-    /// <summary>Whether a row may have a value in one column alone.</summary>
+    /// <summary>Whether a row that has only this column is valid.</summary>
     public bool MayHaveOnly(string column) =>
         Columns.All(other => other.Name == column || (other.Nullable && other.Earlier is null));
 
-    /// <summary>The fault of naming a column that is not there.</summary>
+    /// <summary>The error for a column that does not exist.</summary>
     public Fault Unknown(string column) => new(
         Places.Member("", column),
         $"is no column of this table{Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}");

@@ -5,23 +5,23 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Tables;
 
 /// <summary>
-/// A filter on one column, as callers write it: <c>column:op:value</c>. What the value is, the column decides: text in a
-/// column of strings, JSON in others. In a column of any type, and in a table without columns, each row's value decides: text is
-/// compared with what was written, and all else with the JSON that it is.
-/// <c>null</c> finds null in every column, and text in double quotes is a JSON string everywhere.
+/// A filter on one column, as callers write it: <c>column:op:value</c>. The column's type decides how the value is
+/// read: as text for strings, and as JSON otherwise. In a column of any type, or a table without columns, a row's
+/// string is compared with the value as text, and anything else with the value as JSON. <c>null</c> matches null in
+/// every column, and text in double quotes is always a JSON string.
 /// </summary>
 /// <param name="Column">The column's name.</param>
 /// <param name="Comparison">How its value is compared.</param>
-/// <param name="Text">What it is compared with, as it was written.</param>
+/// <param name="Text">The operand, as the caller wrote it.</param>
 internal sealed record Where(string Column, Comparison Comparison, string Text)
 {
-    /// <summary>What a caller is told when a filter can't be read.</summary>
+    /// <summary>The expected form of a filter, for error messages.</summary>
     public const string Form = "column:op:value, op being one of eq, ne, lt, le, gt, ge";
 
     public static readonly string[] Operators = ["eq", "ne", "lt", "le", "gt", "ge"];
 
     /// <summary>Reads a filter.</summary>
-    /// <returns>Null when it is none.</returns>
+    /// <returns>Null if the text is not a filter.</returns>
     public static Where? Parse(string text)
     {
         var column = text.IndexOf(':', StringComparison.Ordinal);
@@ -42,8 +42,8 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <summary>Turns the text into the JSON that a table's rows are compared with.</summary>
     /// <param name="definition">The table's definition.</param>
     /// <param name="operand">The JSON.</param>
-    /// <param name="text">What text is compared with instead; empty for the same.</param>
-    /// <returns>What is wrong with the filter in this table; null when nothing is.</returns>
+    /// <param name="text">The operand to use instead if the row's value is a string; empty to use the same.</param>
+    /// <returns>The validation error; null if there is none.</returns>
     public Fault? Bind(TableDefinition definition, out ReadOnlyMemory<byte> operand, out ReadOnlyMemory<byte> text)
     {
         text = default;

@@ -4,12 +4,12 @@ using RaftCluster.Node.Faults;
 namespace RaftCluster.Node.Tracing;
 
 /// <summary>
-/// Says in the log when spans are lost on the way to the collector, at most once a minute, and when they arrive again. What went
-/// wrong is what the libraries tell of themselves.
+/// Logs when spans are lost on the way to the collector, at most once a minute, and when they arrive again. The reason
+/// comes from the OpenTelemetry libraries' diagnostic events.
 /// </summary>
 internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger log, TimeProvider time) : IDisposable
 {
-    /// <summary>How long after a line the next one may come.</summary>
+    /// <summary>The minimum interval between warnings.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
@@ -21,13 +21,13 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     private long _told;
     private long? _toldAt;
 
-    /// <summary>Whether the last line says that spans are lost.</summary>
+    /// <summary>Whether the last log line reported lost spans.</summary>
     private bool _isTold;
 
-    /// <summary>A span goes into the queue, if there is room.</summary>
+    /// <summary>Counts a span that is offered to the queue, which drops it if it is full.</summary>
     public void Queued() => Interlocked.Increment(ref _queued);
 
-    /// <summary>Spans were taken out of the queue and sent.</summary>
+    /// <summary>Records the result of sending a batch of spans from the queue.</summary>
     /// <param name="count">How many.</param>
     /// <param name="arrived">Whether the collector has them.</param>
     public void Exported(long count, bool arrived)
@@ -67,7 +67,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
         }
     }
 
-    /// <summary>How many were lost for certain: sent in vain, or more than the queue could hold.</summary>
+    /// <summary>How many spans were certainly lost: their export failed, or the queue had no space for them.</summary>
     private long Lost => _failed + Math.Max(0, Interlocked.Read(ref _queued) - _handled - queueLength);
 
     [LoggerMessage(1901, LogLevel.Warning, "traces can't be sent to {Endpoint}, {Lost} spans were lost so far: {Reason}")]
@@ -76,7 +76,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     [LoggerMessage(1902, LogLevel.Information, "traces arrive at {Endpoint} again; {Lost} spans were lost")]
     private static partial void LogAgain(ILogger logger, Uri endpoint, long lost);
 
-    /// <summary>Hears what the libraries tell of their failures.</summary>
+    /// <summary>Captures the last failure that the libraries report.</summary>
     private sealed class Reasons : EventListener
     {
         private const int Longest = 300;
@@ -98,7 +98,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
                 ? string.Format(System.Globalization.CultureInfo.InvariantCulture, form, parts)
                 : eventData.Message ?? eventData.EventName ?? "";
             text = OneLine.Of(text);
-            // The way through the libraries says nothing to an operator.
+            // Drop the stack trace, which does not help an operator.
             text = text.Split(" | at ")[0];
             Last = text.Length > Longest ? text[..Longest] + "…" : text;
         }

@@ -8,14 +8,15 @@ using RaftCluster.Node.Consensus.Telemetry;
 namespace RaftCluster.Node.Tracing;
 
 /// <summary>
-/// Sends spans to a collector, from a queue of bounded length and a thread of its own: a collector that is slow or away costs
-/// spans, never a request. The only type that the rest of the node knows of the export; the libraries are loaded with it.
+/// Sends spans to a collector, from a bounded queue and a dedicated thread, so a slow or unreachable collector loses
+/// spans but never delays a request. The rest of the node uses only this type, so the OpenTelemetry libraries are
+/// loaded only with it.
 /// </summary>
 internal sealed class TraceExport : IDisposable
 {
     private const string Service = "raftcluster-node";
 
-    /// <summary>How long a node that stops waits for the last spans to be taken.</summary>
+    /// <summary>How long a stopping node waits for the last spans to be exported.</summary>
     private static readonly TimeSpan _stopTimeout = TimeSpan.FromSeconds(2);
 
     private readonly TracerProvider _provider;
@@ -23,9 +24,9 @@ internal sealed class TraceExport : IDisposable
 
     private TraceExport(TracerProvider provider, ExportWatch watch) => (_provider, _watch) = (provider, watch);
 
-    /// <summary>Starts it.</summary>
+    /// <summary>Starts the export.</summary>
     /// <param name="options">The node's options, with <see cref="NodeOptions.Otlp"/>.</param>
-    /// <param name="log">Where failures are told.</param>
+    /// <param name="log">Gets warnings about failures.</param>
     /// <param name="time">The clock.</param>
     public static TraceExport Start(NodeOptions options, ILogger log, TimeProvider time)
     {
@@ -64,7 +65,10 @@ internal sealed class TraceExport : IDisposable
         _watch.Dispose();
     }
 
-    /// <summary>Last what OpenTelemetry's own variables say: they win.</summary>
+    /// <summary>
+    /// Describes this node to the collector. OpenTelemetry's environment variables are applied last, so they take
+    /// precedence.
+    /// </summary>
     private static ResourceBuilder ResourceOf(NodeOptions options) => ResourceBuilder.CreateEmpty()
         .AddTelemetrySdk()
         .AddService(Service, options.Cluster, Product.Version, autoGenerateServiceInstanceId: false, options.Node)

@@ -5,14 +5,16 @@ using RaftCluster.Node.Configuration;
 namespace RaftCluster.Node.Tracing;
 
 /// <summary>
-/// OpenTelemetry's variables for traces alone, <c>OTEL_EXPORTER_OTLP_TRACES_*</c>, which win over those for all signals. The library reads
-/// these last by itself.
+/// Applies OpenTelemetry's variables for traces, <c>OTEL_EXPORTER_OTLP_TRACES_*</c>, which override those for all
+/// signals. The library itself reads the latter.
 /// </summary>
 internal static class TraceVariables
 {
     private const string Prefix = "OTEL_EXPORTER_OTLP_TRACES_";
 
-    /// <summary>Has an exporter do as they say. What can't be read is passed over, as OpenTelemetry asks of every program.</summary>
+    /// <summary>
+    /// Applies the variables to an exporter. Invalid values are ignored, as OpenTelemetry's specification requires.
+    /// </summary>
     /// <param name="exporter">The exporter's options.</param>
     /// <param name="variable">The value of a variable; null when there is none.</param>
     public static void Apply(OtlpExporterOptions exporter, Func<string, string?> variable)
@@ -37,7 +39,7 @@ internal static class TraceVariables
             exporter.TimeoutMilliseconds = timeout;
         }
 
-        // With its path, as it stands: nothing is put behind it.
+        // This URL is used as it is, without appending a path.
         if (Uri.TryCreate(variable(OtlpOptions.TracesVariable)?.Trim(), UriKind.Absolute, out var endpoint) && endpoint.Scheme is "http" or "https")
         {
             exporter.Endpoint = endpoint;

@@ -4,7 +4,7 @@ using OpenTelemetry.Exporter;
 
 namespace RaftCluster.Node.Tracing;
 
-/// <summary>The exporter, with an eye on what becomes of what it is given.</summary>
+/// <summary>The OTLP exporter, which also reports the result of each batch to <see cref="ExportWatch"/>.</summary>
 internal sealed class WatchedExporter(OtlpExporterOptions options, ExportWatch watch) : OtlpTraceExporter(options)
 {
     /// <inheritdoc/>
@@ -17,7 +17,7 @@ internal sealed class WatchedExporter(OtlpExporterOptions options, ExportWatch w
     }
 }
 
-/// <summary>The queue before it, with an eye on what goes in.</summary>
+/// <summary>The exporter's queue, which also reports each queued span to <see cref="ExportWatch"/>.</summary>
 internal sealed class WatchedQueue(
     WatchedExporter exporter, BatchExportProcessorOptions<Activity> options, ExportWatch watch)
     : BatchActivityExportProcessor(

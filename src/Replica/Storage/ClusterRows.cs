@@ -1,24 +1,27 @@
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>A row as a node sent it.</summary>
-/// <param name="Key">Its key.</param>
+/// <param name="Key">The row's key.</param>
 /// <param name="Value">Its JSON; null in a listing of keys, and for a row that a change removed.</param>
 /// <param name="Revision">The revision of its last change.</param>
 internal readonly record struct SentRow(string Key, byte[]? Value, long Revision);
 
-/// <summary>How far a scope has come.</summary>
+/// <summary>The sync state of a scope.</summary>
 /// <param name="Next">The first revision that the device lacks; null while its rows must be listed.</param>
-/// <param name="Shape">The columns that its rows are shown by; null before the first listing.</param>
+/// <param name="Shape">The table's columns, used to present its rows; null before the first listing.</param>
 internal sealed record ScopeState(long? Next, TableShape? Shape);
 
-/// <summary>How far a listing of all rows of a scope has come.</summary>
+/// <summary>The progress of a full listing of a scope, saved so that it can be resumed.</summary>
 /// <param name="History">The history of the revision.</param>
 /// <param name="Revision">The revision at which it reads.</param>
 /// <param name="Columns">The table's columns at the revision.</param>
 /// <param name="After">The token of its next page.</param>
 internal sealed record ListingProgress(string History, long Revision, string Columns, string After);
 
-/// <summary>The cluster's rows of each scope, with the cursor that they stand at. Only downloads write them.</summary>
+/// <summary>
+/// The device's copy of the cluster's rows for each scope, with the scope's feed cursor. Only downloads write these
+/// rows; local edits are stored separately.
+/// </summary>
 internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 {
     /// <summary>The rows of the table $1 whose keys begin with $2. No UTF-8 has the byte FF.</summary>
@@ -27,7 +30,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     private const string LastOfStep =
         "SELECT max(key) FROM (SELECT key FROM staged WHERE scope = $1 ORDER BY key LIMIT 256)";
 
-    // Replaced whole, so that any thread may read it.
+    // Replaced as a whole, so that any thread may read it.
     private volatile Dictionary<Scope, ScopeState> _states = [];
 
     public ScopeState StateOf(Scope scope) => _states.GetValueOrDefault(scope) ?? new ScopeState(null, null);
@@ -96,7 +99,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// <param name="scope">The feed's scope.</param>
     /// <param name="from">Where the changes begin. Another reader may have stored some of them meanwhile.</param>
     /// <param name="changes">The changes, in order.</param>
-    /// <param name="next">The revision behind them.</param>
+    /// <param name="next">The first revision after the changes.</param>
     /// <returns>Whether a row suggests that the table's definition has changed.</returns>
     public bool Follow(Scope scope, long from, List<SentRow> changes, long next)
     {
@@ -124,7 +127,10 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         return anyIsStrange;
     }
 
-    /// <summary>Has a scope listed anew, because the cluster no longer has the changes from a revision on.</summary>
+    /// <summary>
+    /// Clears a scope's cursor so that it is listed again, because the cluster no longer has the changes from that
+    /// revision on.
+    /// </summary>
     public void LoseCursor(Scope scope, long from)
     {
         file.Run("UPDATE scopes SET next = NULL WHERE name = $1 AND next = $2", scope.Name, from);
@@ -138,14 +144,14 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         "INSERT OR REPLACE INTO listings VALUES ($1, $2, $3, $4, $5)",
         scope.Name, progress.History, progress.Revision, progress.Columns, progress.After);
 
-    /// <summary>The listing whose pages are set aside; null if there is none that can go on.</summary>
+    /// <summary>Returns the progress of the staged listing; null if there is none to resume.</summary>
     public ListingProgress? FindProgress(Scope scope) =>
         file.Query("SELECT history, revision, columns, token FROM listings WHERE scope = $1", scope.Name)
             .Select(static row => new ListingProgress(
                 row.GetString(0), row.GetInt64(1), row.GetString(2), row.GetString(3)))
             .FirstOrDefault();
 
-    /// <summary>Sets a page of a listing aside. A row without a value is one that the device has.</summary>
+    /// <summary>Stages a page of a listing. A row without a value is one that the device already has.</summary>
     public void Stage(Scope scope, List<SentRow> rows)
     {
         var name = scope.Name;

@@ -2,14 +2,17 @@ using System.Security.Cryptography;
 
 namespace RaftCluster.Replica.Storage;
 
-/// <summary>Who the device is, and which history of the cluster it follows.</summary>
+/// <summary>
+/// The device's id, its upload counter, and the cluster history that it follows. A restore starts a new history, in
+/// which revisions mean something else.
+/// </summary>
 internal sealed class DeviceState(SqliteFile file)
 {
     private long _synced;
 
     public string Id { get; private set; } = "";
 
-    /// <summary>The number of the last upload that was answered.</summary>
+    /// <summary>The number of the last upload that got a response.</summary>
     public long Number { get; private set; }
 
     /// <summary>A session token of the history; null until a node has named one.</summary>
@@ -36,7 +39,7 @@ internal sealed class DeviceState(SqliteFile file)
         }
     }
 
-    /// <summary>Follows a history, unless the device has one.</summary>
+    /// <summary>Adopts a history, unless the device already has one.</summary>
     public void EnterHistory(string token) => Change("UPDATE device SET history = $1 WHERE history IS NULL", token);
 
     public void LeaveHistory() =>

@@ -1,7 +1,8 @@
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>
-/// All that a device keeps. Its parts are used inside <see cref="ReadAsync"/> or a write, one at a time.
+/// Everything that a device stores. Its components may be used only inside <see cref="ReadAsync"/> or a write, which
+/// run one at a time.
 /// </summary>
 #pragma warning disable CA2213 // The semaphore has no handle, and late callers must still get through it.
 internal sealed class DeviceStore : IAsyncDisposable
@@ -36,7 +37,7 @@ internal sealed class DeviceStore : IAsyncDisposable
 
     public SentUploads Uploads { get; }
 
-    /// <summary>Hears of changed rows, after their transaction and outside its turn.</summary>
+    /// <summary>Called with the changed rows after their transaction, outside the lock.</summary>
     public Action<IReadOnlyList<ReplicaKey>>? Changed { get; set; }
 
     public static DeviceStore Open(string path, List<Scope> scopes)
@@ -79,7 +80,9 @@ internal sealed class DeviceStore : IAsyncDisposable
     public Task<T> WriteAsync<T>(Func<T> write, CancellationToken cancellation) =>
         WriteAsync(write, null, cancellation);
 
-    /// <summary>Writes, and in the same turn does something more if that was committed.</summary>
+    /// <summary>
+    /// Runs a write transaction and, if it commits, calls <paramref name="committed"/> while still holding the lock.
+    /// </summary>
     public async Task<T> WriteAsync<T>(Func<T> write, Action? committed, CancellationToken cancellation)
     {
         var (result, touched) = await ReadAsync(() => Commit(write, committed), cancellation).ConfigureAwait(false);
@@ -99,7 +102,7 @@ internal sealed class DeviceStore : IAsyncDisposable
         },
         cancellation);
 
-    /// <summary>Stores what a cluster answered, unless the device has left that cluster's history meanwhile.</summary>
+    /// <summary>Stores a cluster's response, unless the device has left that history in the meantime.</summary>
     public Task WriteInAsync(string history, Action write, CancellationToken cancellation) => WriteAsync(
         () =>
         {
@@ -153,7 +156,7 @@ internal sealed class DeviceStore : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads what is kept in memory beside the file.</summary>
+    /// <summary>Reloads the state that is cached in memory.</summary>
     private void Reload()
     {
         Device.Load();

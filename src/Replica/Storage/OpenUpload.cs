@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace RaftCluster.Replica.Storage;
 
-/// <summary>An upload whose bytes are stored, and are sent until they have an answer.</summary>
+/// <summary>An upload that has no response yet. Its exact bytes are stored, and are resent until it gets one.</summary>
 /// <param name="Seq">Its row in the file.</param>
 /// <param name="Device">The device's id.</param>
 /// <param name="Number">Its number.</param>

@@ -2,18 +2,18 @@ using System.Security.Cryptography;
 
 namespace RaftCluster.Replica.Storage;
 
-/// <summary>A write that the cluster has not answered yet.</summary>
+/// <summary>A write to which the cluster has not responded yet.</summary>
 internal sealed record PendingWrite(long Seq, string Id, bool Wins, int Count, byte[] Rows);
 
-/// <summary>The device's writes: pending (state 0), applied (1) or refused (2).</summary>
+/// <summary>The device's writes: pending (state 0), applied (1) or rejected (2).</summary>
 internal sealed class Outbox(SqliteFile file, OwnEdits edits)
 {
     public const int MostRows = 1000;
 
-    /// <summary>The most bytes of an upload.</summary>
+    /// <summary>The maximum size of an upload, in bytes.</summary>
     public const int LongestUpload = 4 << 20;
 
-    /// <summary>More than an upload takes beside the rows for itself, and for each write.</summary>
+    /// <summary>An upper bound on the JSON overhead of an upload, and of each write in it.</summary>
     public const int Envelope = 128;
 
     public const int LongestWrite = LongestUpload - (2 * Envelope);
@@ -52,7 +52,7 @@ internal sealed class Outbox(SqliteFile file, OwnEdits edits)
         .Select(static row => new PendingWrite(
             row.GetInt64(0), row.GetString(1), row.GetBoolean(2), row.GetInt32(3), (byte[])row[4]));
 
-    /// <summary>Keeps writes as refused, and takes them off the rows.</summary>
+    /// <summary>Marks writes as rejected, and removes their edits from the rows.</summary>
     public void Refuse(List<(long Write, Refusal Why)> writes)
     {
         foreach (var (write, why) in writes)

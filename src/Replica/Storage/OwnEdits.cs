@@ -1,8 +1,8 @@
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>
-/// The rows of the device's writes, until they are refused or the feed has brought them. All edits of a row are kept
-/// folded as its <see cref="Top"/> too, so a read costs the same however many there are.
+/// The device's local edits to rows, stored until they are rejected or come back through the feed. All edits of a row
+/// are also folded into one <see cref="Top"/>, so a read costs the same however many there are.
 /// </summary>
 internal sealed class OwnEdits(SqliteFile file, ClusterRows rows)
 {
@@ -16,7 +16,7 @@ internal sealed class OwnEdits(SqliteFile file, ClusterRows rows)
         Store(row, write, below?.Then(edit) ?? edit);
     }
 
-    /// <summary>Notes the revision in which the writes from one to another were applied.</summary>
+    /// <summary>Records the revision at which a range of writes was applied.</summary>
     public void Confirm(long first, long last, long revision)
     {
         file.Run(
@@ -24,12 +24,12 @@ internal sealed class OwnEdits(SqliteFile file, ClusterRows rows)
         DropReached();
     }
 
-    /// <summary>Takes writes off the rows.</summary>
+    /// <summary>Removes the edits of the given writes.</summary>
     public void Drop(IEnumerable<long> writes) => Fold([.. writes.SelectMany(write => file
         .Query("DELETE FROM edits WHERE write = $1 RETURNING tbl, key", write)
         .Select(static row => new ReplicaKey(row.GetString(0), row.GetString(1))))]);
 
-    /// <summary>Drops the edits that the cluster's rows on this device show by now.</summary>
+    /// <summary>Drops the edits that the downloaded rows now include.</summary>
     public void DropReached()
     {
         var reached = file.Query("SELECT tbl, key, write, revision FROM edits WHERE revision IS NOT NULL")

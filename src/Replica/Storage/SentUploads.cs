@@ -5,7 +5,10 @@ namespace RaftCluster.Replica.Storage;
 /// <param name="Hash">The hash of its bytes; null for none.</param>
 internal readonly record struct LastUpload(long Number, string? Hash);
 
-/// <summary>Packs pending writes into numbered uploads, and remembers the answered ones in case of a restore.</summary>
+/// <summary>
+/// Packs pending writes into numbered uploads. It remembers acknowledged uploads for seven days, to find out which
+/// writes a restored cluster has lost.
+/// </summary>
 internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox outbox, OwnEdits edits)
 {
     private static readonly TimeSpan _kept = TimeSpan.FromDays(7);
@@ -14,10 +17,12 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     public List<string> DeviceIds() =>
         [.. file.Query("SELECT DISTINCT device FROM uploads").Select(static row => row.GetString(0))];
 
-    /// <summary>The upload that lacks an answer, or else a new one; null if no write is pending.</summary>
+    /// <summary>The upload that lacks a response, or else a new one; null if no write is pending.</summary>
     public OpenUpload? Next(int mostWrites, int mostBytes) => FindOpen() ?? Pack(mostWrites, mostBytes);
 
-    /// <summary>The cluster has applied an upload's cancellation, so its writes can be packed anew.</summary>
+    /// <summary>
+    /// Records that the cluster applied an upload's cancellation, so that its writes can be packed again.
+    /// </summary>
     public void NoteCancelled(OpenUpload upload, DateTimeOffset now)
     {
         file.Run("UPDATE writes SET upload = NULL WHERE state = 0 AND upload = $1", upload.Seq);
@@ -48,7 +53,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         file.Run("UPDATE uploads SET answered = $2, body = NULL WHERE seq = $1", upload.Seq, now.ToUnixTimeSeconds());
     }
 
-    /// <summary>Takes back an upload that no node can read. If it has only one write, that one is refused.</summary>
+    /// <summary>Withdraws an upload that no node can read. If it has only one write, that write is rejected.</summary>
     /// <returns>How many writes it had.</returns>
     public int Unpack(OpenUpload upload, Refusal why)
     {
@@ -65,7 +70,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     }
 
     /// <summary>
-    /// Gives up an id that is out of step. Another copy of the file may have sent the pending writes.
+    /// Abandons a device id that is out of step, and rejects the pending writes. Another copy of the file may have sent
+    /// them.
     /// </summary>
     /// <param name="mayBeApplied">Whether the cluster may have them.</param>
     public void Abandon(bool mayBeApplied)
@@ -76,8 +82,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         device.TakeNewId();
     }
 
-    /// <summary>Refuses the writes that a new history lacks.</summary>
-    /// <param name="known">What that history has of each id.</param>
+    /// <summary>Rejects the writes that a new history lacks.</summary>
+    /// <param name="known">The last upload that this history has of each device id.</param>
     /// <param name="now">The time.</param>
     public void Reconcile(Dictionary<string, LastUpload> known, DateTimeOffset now)
     {
@@ -88,7 +94,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
         foreach (var (id, last) in known)
         {
-            // After another copy's upload, nothing tells which of the earlier ones were this file's.
+            // If the last upload came from another copy of the file, there is no way to tell which earlier ones were
+            // this file's.
             var isOwn = file.Value(
                 "SELECT 1 FROM uploads WHERE device = $1 AND number = $2 AND hash = $3", id, last.Number,
                 last.Hash) is 1L;
@@ -121,7 +128,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
     private OpenUpload? Pack(int mostWrites, int mostBytes)
     {
-        // The first write goes however long it is: a write is applied whole.
+        // Always include the first write, however large, because a write can't be split.
         var (rows, bytes) = (0, (long)Outbox.Envelope);
         var writes = outbox.Unsent().Take(mostWrites).TakeWhile((write, at) =>
             (rows += write.Count) <= Outbox.MostRows

@@ -28,8 +28,11 @@ internal sealed class ShownRows(SqliteFile file, ClusterRows rows)
 
     public ShownRow? Find(string table, string key) => Read(table, key, "").FirstOrDefault();
 
-    /// <summary>Reads the first page of a list, and copies the rest aside so that all rows are of one moment.</summary>
-    /// <returns>The page, and the number of the rest if there is one.</returns>
+    /// <summary>
+    /// Reads the first page of a listing, and copies the rest to a temporary table so that all rows are from one
+    /// moment.
+    /// </summary>
+    /// <returns>The page, and the id of the remaining rows if there are any.</returns>
     public (List<ShownRow> Page, long? List) BeginList(string table, string prefix)
     {
         var (page, bytes, rest) = (new List<ShownRow>(), 0L, (long?)null);

@@ -102,7 +102,7 @@ internal sealed class SqliteFile : IDisposable
         }
     }
 
-    /// <summary>Does all of some work or nothing. It is on the disk when this returns.</summary>
+    /// <summary>Runs work in a transaction, which is on disk when this returns.</summary>
     public T InTransaction<T>(Func<T> work)
     {
         Touched.Clear();

@@ -3,10 +3,13 @@ using System.Text.Json;
 
 namespace RaftCluster.Replica.Storage;
 
-/// <summary>What the device's own writes lay over one of the cluster's rows.</summary>
-/// <param name="Changed">The columns that they changed, as a JSON array; null if the cluster's row does not
-/// count.</param>
-/// <param name="Value">The whole row as they left it; null if they removed it.</param>
+/// <summary>
+/// The combined effect of the device's local edits on one row, which reads overlay on the cluster's row.
+/// </summary>
+/// <param name="Changed">
+/// The changed columns as a JSON array; null if the edits replace the cluster's row entirely.
+/// </param>
+/// <param name="Value">The complete row after the edits; null if they deleted it.</param>
 internal sealed record Top(string? Changed, byte[]? Value)
 {
     public static Top Of(ReplicaChange change)
@@ -23,7 +26,7 @@ internal sealed record Top(string? Changed, byte[]? Value)
         return new Top(TextOf(changed), change.Value);
     }
 
-    /// <summary>This with a later write on top.</summary>
+    /// <summary>Combines this overlay with a later edit.</summary>
     public Top Then(Top later)
     {
         if (Value is null || later.Changed is null)
@@ -35,7 +38,7 @@ internal sealed record Top(string? Changed, byte[]? Value)
         return new Top(changed, later.Over(Value));
     }
 
-    /// <summary>The row that is shown.</summary>
+    /// <summary>Applies the overlay to the cluster's row.</summary>
     public byte[]? Over(byte[]? row) => row is null || Changed is null
         ? Value
         : new RowJson(row).Take(NamesIn(Changed), new RowJson(Value)).ToBytes();

@@ -8,12 +8,12 @@ using RaftCluster.Replica.Storage;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>
-/// The requests of a replica. Each names the history that the device follows, so a restored cluster refuses it.
-/// The client tries other nodes within its patience, which ends no transfer whose bytes still flow.
+/// The requests that a replica sends. Each names the history that the device follows, so a restored cluster rejects it.
+/// The client tries other nodes within its timeout, which does not interrupt a transfer that is making progress.
 /// </summary>
 internal sealed class ClusterCalls(RaftClusterClient client)
 {
-    /// <summary>Whether a node refused a request because it has another history.</summary>
+    /// <summary>Whether a node rejected a request because it has another history.</summary>
     public static bool IsOfOtherHistory(RaftClusterException refused) =>
         refused.Problem is { Code: "malformed", Field: "Raft-Session" };
 
@@ -67,7 +67,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
             : Read(answer, static json => (ChangesOf(json), json.GetProperty("next").GetInt64()));
     }
 
-    /// <returns>The upload's revision, and its refused writes by their ids.</returns>
+    /// <returns>The upload's revision, and its rejected writes by their ids.</returns>
     public async Task<(long Revision, Dictionary<string, Refusal> Refused)> UploadAsync(
         byte[] body, string history, CancellationToken cancellation) => Read(
         await PostAsync(body, history, cancellation),
@@ -76,12 +76,13 @@ internal sealed class ClusterCalls(RaftClusterClient client)
             json.GetProperty("refused").EnumerateArray().ToDictionary(
                 static one => one.GetProperty("id").GetString()!, Refusal.Read)));
 
-    /// <summary>Asks for the cluster's history by an upload of nothing, which needs no right to any scope.</summary>
+    /// <summary>Finds the cluster's history with an empty upload, which needs no permission for any scope.</summary>
     public async Task<string> ReadHistoryAsync(CancellationToken cancellation) =>
         HistoryOf(await PostAsync("""{"writes":[]}"""u8.ToArray(), null, cancellation));
 
     /// <summary>
-    /// Asks what the cluster has of a device id. The number 0 is never in step, and so changes nothing.
+    /// Queries the cluster's last upload from a device id. Upload number 0 is always out of step, so it changes
+    /// nothing.
     /// </summary>
     public async Task<LastUpload> ReadLastUploadAsync(string device, string history, CancellationToken cancellation)
     {
@@ -111,7 +112,9 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     private static string HistoryOf(Attempt.Answered answer) =>
         answer.Headers.Session ?? throw Requests.Malformed("Raft-Session");
 
-    /// <summary>Reads an answer. A hotel's login page also says 200, and must not count as one.</summary>
+    /// <summary>
+    /// Parses a response. A captive portal's login page also has status 200, and must not be accepted.
+    /// </summary>
     private static T Read<T>(Attempt.Answered answer, Func<JsonElement, T> read)
     {
         if (answer.Status != HttpStatusCode.OK)

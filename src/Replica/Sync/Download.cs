@@ -9,10 +9,12 @@ namespace RaftCluster.Replica.Sync;
 internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope scope)
 #pragma warning restore CA1001
 {
-    /// <summary>How often one call begins anew because a history or a revision is gone.</summary>
+    /// <summary>How often one call restarts because its history or revision is gone.</summary>
     private const int MostRestarts = 5;
 
-    /// <summary>A batch of the feed can't be made smaller. After so many broken ones, the rows are listed.</summary>
+    /// <summary>
+    /// A batch of the feed can't be made smaller, so after this many failed transfers the scope is listed instead.
+    /// </summary>
     private const int MaximumBrokenBatches = 2;
 
     private readonly SemaphoreSlim _turn = new(1);
@@ -58,8 +60,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
     }
 
-    /// <summary>Waits for changes, and stores them. This runs beside <see cref="CatchUpAsync"/>.</summary>
-    /// <returns>False if the scope must catch up before it can go on.</returns>
+    /// <summary>Waits for changes and stores them. May run concurrently with <see cref="CatchUpAsync"/>.</summary>
+    /// <returns>False if the scope must catch up before it can continue.</returns>
     public async Task<bool> FollowAsync(TimeSpan wait, CancellationToken cancellation)
     {
         var (history, next) = await store.ReadAsync(() => (store.Device.History, Next), cancellation);
@@ -97,7 +99,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _listing = null;
         }
 
-        // Other columns change what every row shows, and the feed says nothing of that.
+        // A change of columns affects how every row reads, and the feed does not report it.
         var state = store.Rows.StateOf(scope);
         if (state.Next is null || state.Shape?.Text != columns)
         {

@@ -4,11 +4,11 @@ using RaftCluster.Replica.Storage;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>
-/// Reads a scope's rows as they are at one revision, and sets them aside until all are there. After a failure it goes
-/// on behind the last page that arrived, in smaller pages. A listing of all rows also outlives the replica's process.
+/// Downloads a scope's rows at one revision, and stages them until all have arrived. After a failure it resumes after
+/// the last received page, with smaller pages. A full listing also survives a restart of the process.
 /// </summary>
 /// <param name="store">The device's store.</param>
-/// <param name="cluster">The cluster.</param>
+/// <param name="cluster">The client for the cluster.</param>
 /// <param name="scope">The scope.</param>
 /// <param name="history">The history of the revision.</param>
 /// <param name="revision">The revision.</param>
@@ -16,7 +16,9 @@ namespace RaftCluster.Replica.Sync;
 internal sealed class Listing(
     DeviceStore store, ClusterCalls cluster, Scope scope, string history, long revision, string columns)
 {
-    /// <summary>Rows that differ are fetched by one request if fewer than so many good ones lie between them.</summary>
+    /// <summary>
+    /// Changed rows are fetched in one request if fewer than this many unchanged rows are between them.
+    /// </summary>
     private const int LongestGap = 32;
 
     private const int FirstPageRows = 256;
@@ -30,11 +32,11 @@ internal sealed class Listing(
     private bool _hasBegun;
     private bool _compares;
 
-    /// <summary>Where the first range goes on; null at its beginning.</summary>
+    /// <summary>The continuation token of the first range; null at its start.</summary>
     private string? _after;
     private int _pageRows = FirstPageRows;
 
-    /// <summary>How many good rows the listing of keys has had since the last one that differs.</summary>
+    /// <summary>The number of unchanged keys listed since the last changed one.</summary>
     private int _gap = LongestGap;
 
     public string Table => scope.Table;
@@ -47,7 +49,7 @@ internal sealed class Listing(
 
     private RangeQuery WholeScope => new() { Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
 
-    /// <summary>The listing that goes on behind the pages in the file.</summary>
+    /// <summary>Resumes a listing after the pages that are staged in the file.</summary>
     public static Listing Resume(DeviceStore store, ClusterCalls cluster, Scope scope, ListingProgress progress)
     {
         var listing = new Listing(store, cluster, scope, progress.History, progress.Revision, progress.Columns)
@@ -59,8 +61,8 @@ internal sealed class Listing(
         return listing;
     }
 
-    /// <summary>Replaces the scope's rows, or goes on with that.</summary>
-    /// <param name="cancellation">Gives up; the rows stay as they were.</param>
+    /// <summary>Starts or continues replacing the scope's rows.</summary>
+    /// <param name="cancellation">Cancels the listing, leaving the rows unchanged.</param>
     public async Task RunAsync(CancellationToken cancellation)
     {
         if (!_hasBegun)

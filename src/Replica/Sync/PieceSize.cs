@@ -2,18 +2,20 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Replica.Sync;
 
-/// <summary>How many bytes one request carries: fewer after a broken transfer, and more after a good one.</summary>
+/// <summary>
+/// Adapts how many bytes one request carries: fewer after a broken transfer, and more after a successful one.
+/// </summary>
 /// <param name="maximum">The bytes on a good link.</param>
 internal sealed class PieceSize(int maximum)
 {
-    /// <summary>Below this, the headers and the handshake cost as much as the piece.</summary>
+    /// <summary>Below this, headers and the handshake cost as much as the payload.</summary>
     private const int Minimum = 4 << 10;
 
     private readonly int _maximum = maximum;
 
     public int Bytes { get; private set; } = maximum;
 
-    /// <summary>Whether a call failed on its way, and not by what a node said of its content.</summary>
+    /// <summary>Whether a call failed in transit, rather than being rejected for its content.</summary>
     public static bool IsBrokenTransfer(Exception failure) => failure switch
     {
         OperationCanceledException => false,
@@ -21,9 +23,9 @@ internal sealed class PieceSize(int maximum)
         _ => true,
     };
 
-    /// <summary>A piece of some bytes did not get through.</summary>
+    /// <summary>Reduces the size after a transfer of <paramref name="failed"/> bytes broke.</summary>
     public void Shrink(int failed) => Bytes = Math.Max(Minimum, Math.Min(Bytes, failed) / 4);
 
-    /// <summary>A piece got through.</summary>
+    /// <summary>Increases the size after a successful transfer.</summary>
     public void Grow() => Bytes = Math.Min(_maximum, Bytes + (Bytes / 4));
 }

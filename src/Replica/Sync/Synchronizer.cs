@@ -5,14 +5,15 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Replica.Sync;
 
-/// <summary>Runs the uploads and each scope's download apart from each other, so that none waits for another.</summary>
+/// <summary>Runs the uploads and each scope's download independently, so that none blocks another.</summary>
 internal sealed class Synchronizer : IAsyncDisposable
 {
     /// <summary>How long a node holds a request for changes. Proxies often cut off at 30 s or 60 s.</summary>
     private static readonly TimeSpan _longPoll = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// After so long a scope asks the leader again: its node may be cut off, or its definition changed.
+    /// How often a scope checks with the leader again, because its node may be cut off or its table's definition
+    /// changed.
     /// </summary>
     private static readonly TimeSpan _checkEvery = TimeSpan.FromSeconds(15);
 
@@ -135,7 +136,7 @@ internal sealed class Synchronizer : IAsyncDisposable
         }
     }
 
-    /// <summary>Repeats some work until the replica is closed. No failure ends it: the status shows them.</summary>
+    /// <summary>Repeats work until the replica is closed. Failures don't stop it; they appear in the status.</summary>
     private async Task RepeatAsync(Func<CancellationToken, Task> work)
     {
         for (var failures = 0; !_end.IsCancellationRequested;)

@@ -15,7 +15,10 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     private readonly PieceSize _size = new(Outbox.LongestUpload);
     private int _mostWrites = Outbox.MostRows;
 
-    /// <summary>Has all writes so far applied or refused, and finds out which ones a new history lacks.</summary>
+    /// <summary>
+    /// Uploads until all earlier writes are applied or rejected. In a new history, first finds out which writes it
+    /// lacks.
+    /// </summary>
     public async Task PushAsync(CancellationToken cancellation)
     {
         var newest = await store.ReadAsync(() => store.Outbox.Newest, cancellation);
@@ -56,12 +59,12 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         }
     }
 
-    /// <summary>The last answer, also if an earlier attempt of the call got none.</summary>
+    /// <summary>Returns the last response's error, unwrapping it if an earlier attempt's outcome was unknown.</summary>
     private static RaftClusterException RefusalIn(RaftClusterException failed) =>
         failed is OutcomeUnknownException { InnerException: RaftClusterException inner } ? inner : failed;
 
     /// <summary>
-    /// Whether the bytes themselves are refused, by a node or by a proxy, so that repeating them can't help.
+    /// Whether the bytes themselves are rejected, by a node or by a proxy, so that repeating them can't help.
     /// </summary>
     private static bool IsUnreadable(Problem problem) => problem.Status == 413
         || (problem.Code == "malformed" && problem.Field?.StartsWith("writes", StringComparison.Ordinal) == true);
@@ -122,9 +125,12 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     }
 
     /// <summary>
-    /// Takes back an upload that is too long for the link. It may still arrive, so an empty one takes its number first.
+    /// Withdraws an upload that is too large for the link. It may still arrive, so an empty upload claims its number
+    /// first.
     /// </summary>
-    /// <returns>False if the number is taken. Only the upload's own bytes can then tell its outcome.</returns>
+    /// <returns>
+    /// False if the number is already used. Only resending the upload itself can then reveal its outcome.
+    /// </returns>
     private async Task<bool> TryCancelAsync(OpenUpload upload, string history, CancellationToken cancellation)
     {
         try

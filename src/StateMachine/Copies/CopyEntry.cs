@@ -1,23 +1,23 @@
 namespace RaftCluster.StateMachine.Copies;
 
-/// <summary>What a change of a copy's store is.</summary>
+/// <summary>The kinds of changes to a replica's store.</summary>
 public enum CopyChange : byte
 {
-    /// <summary>A row has another record.</summary>
+    /// <summary>Stores a row's record.</summary>
     Put = 1,
 
-    /// <summary>Nothing is kept of a row any more.</summary>
+    /// <summary>Removes a row's record.</summary>
     Remove = 2,
 
-    /// <summary>A table is gone, with all that was kept of its rows.</summary>
+    /// <summary>Removes a table with all its records.</summary>
     DropTable = 3,
 
-    /// <summary>A fact about the copy itself.</summary>
+    /// <summary>Stores metadata about the replica itself.</summary>
     Note = 4,
 }
 
 /// <summary>
-/// An entry of the log of a node's copies: changes that reach the disk together. All numbers are little-endian.
+/// An entry in the log of a node's replica: changes that reach the disk together. All numbers are little-endian.
 /// <code>
 /// entry  = format:u8 (1), change (to the end)
 /// change = kind:u8, key length:u16, key, by kind: put (1) and note (4) = length:u32, bytes
@@ -29,16 +29,16 @@ public sealed class CopyEntry
 
     private readonly ByteWriter _writer = new();
 
-    /// <summary>Begins one.</summary>
+    /// <summary>Starts an empty entry.</summary>
     public CopyEntry() => _writer.U8(Format);
 
     /// <summary>How many changes it has.</summary>
     public int Count { get; private set; }
 
     /// <summary>Adds a change.</summary>
-    /// <param name="kind">What it is.</param>
-    /// <param name="key">The key it is about: of a table, the beginning of all its keys.</param>
-    /// <param name="value">The record, or the fact; nothing for the kinds that have none.</param>
+    /// <param name="kind">The kind of change.</param>
+    /// <param name="key">Its key; for a table, the prefix of all its keys.</param>
+    /// <param name="value">The record or the metadata; empty for the other kinds.</param>
     public void Add(CopyChange kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value = default)
     {
         Count++;
@@ -50,13 +50,13 @@ public sealed class CopyEntry
         }
     }
 
-    /// <summary>Ends the writing.</summary>
+    /// <summary>Returns the encoded entry.</summary>
     public byte[] End() => _writer.End();
 
     /// <summary>Reads the changes one after the other.</summary>
     /// <param name="entry">An entry.</param>
-    /// <param name="each">Told each change: its kind, key and value.</param>
-    /// <exception cref="InvariantException">It is none that this version of the code knows.</exception>
+    /// <param name="each">Called with the kind, key and value of each change.</param>
+    /// <exception cref="InvariantException">The entry is damaged, or in an unknown format.</exception>
     public static void Read(ReadOnlySpan<byte> entry, CopyChangeReader each)
     {
         var reader = new SpanReader(entry, "entry of the copies' log");
@@ -73,8 +73,8 @@ public sealed class CopyEntry
     private static bool HasValue(CopyChange kind) => kind is CopyChange.Put or CopyChange.Note;
 }
 
-/// <summary>Takes a change.</summary>
-/// <param name="kind">What it is.</param>
-/// <param name="key">The key it is about.</param>
-/// <param name="value">The record, or the fact; empty for the kinds that have none.</param>
+/// <summary>Receives one change of a <see cref="CopyEntry"/>.</summary>
+/// <param name="kind">The kind of change.</param>
+/// <param name="key">Its key.</param>
+/// <param name="value">The record or the metadata; empty for the other kinds.</param>
 public delegate void CopyChangeReader(CopyChange kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);

@@ -4,25 +4,26 @@ using System.IO.Hashing;
 namespace RaftCluster.StateMachine.Copies;
 
 /// <summary>
-/// Where a copy keeps a row: under the revision that made its table, then its key. A table that is made anew under the same name has
-/// other rows, and what was on its way to the old one does not reach them.
-/// A table of all voters is one partition, whose id is that revision. A placed table has an id for each partition.
+/// Builds and parses storage keys, under which a replica stores the rows of tables without a leader: an 8-byte
+/// partition id, followed by the row's key. A table's id is the revision that created it, so a table that is recreated
+/// under the same name never gets the old one's rows, even those in flight. A table that all voters store is one
+/// partition, whose id is the table's. A placed table has an id for each partition.
 /// </summary>
 public static class CopyKey
 {
-    /// <summary>The length of what stands before a row's key.</summary>
+    /// <summary>The length of the partition id before a row's key.</summary>
     public const int TableLength = 8;
 
-    /// <summary>The most partitions of a placed table.</summary>
+    /// <summary>The maximum number of partitions of a placed table.</summary>
     public const int MostPartitions = 1 << NumberBits;
 
-    /// <summary>A placed table must be made below this revision, so that the ids of its partitions fit.</summary>
+    /// <summary>A placed table must be created below this revision, so that the ids of its partitions fit.</summary>
     public const long PlacedBefore = (Placed >> NumberBits) - 1;
 
     private const int NumberBits = 10;
     private const long Placed = 1L << 62;
 
-    /// <summary>A row's place.</summary>
+    /// <summary>A row's storage key.</summary>
     public static byte[] Of(long partition, ReadOnlySpan<byte> key)
     {
         var place = new byte[TableLength + key.Length];
@@ -31,28 +32,32 @@ public static class CopyKey
         return place;
     }
 
-    /// <summary>The table of a place.</summary>
+    /// <summary>The table id in a storage key.</summary>
     public static long TableOf(ReadOnlySpan<byte> place) => TableOf(PartitionOf(place));
 
-    /// <summary>The table of a partition.</summary>
+    /// <summary>The table id of a partition.</summary>
     public static long TableOf(long partition) => IsPlaced(partition) ? (partition - Placed) >> NumberBits : partition;
 
-    /// <summary>The id of a place's partition.</summary>
+    /// <summary>The partition id in a storage key.</summary>
     public static long PartitionOf(ReadOnlySpan<byte> place) => BinaryPrimitives.ReadInt64BigEndian(place);
 
     /// <summary>The id of a placed table's partition.</summary>
-    /// <param name="table">The revision that made the table.</param>
+    /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="number">The partition's number, from 0 on.</param>
     public static long Partition(long table, int number) => Placed + (table << NumberBits) + number;
 
     /// <summary>The number of a partition in its placed table.</summary>
     public static int NumberOf(long partition) => (int)(partition & (MostPartitions - 1));
 
-    /// <summary>The number of the partition that has a key, among a power of two of them.</summary>
+    /// <summary>
+    /// The number of the partition that a row key hashes to. The count of partitions must be a power of two.
+    /// </summary>
     public static int NumberOf(ReadOnlySpan<byte> key, int partitions) =>
         (int)(XxHash3.HashToUInt64(key) & (ulong)(partitions - 1));
 
-    /// <summary>The name of a copy's note about a placed partition. No other name begins with a zero byte.</summary>
+    /// <summary>
+    /// The key of a replica's metadata about a placed partition. No other metadata key starts with a zero byte.
+    /// </summary>
     public static byte[] NoteOf(long partition) => [0, .. Of(partition, [])];
 
     /// <summary>Whether a partition is one of a placed table.</summary>

@@ -7,7 +7,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Copies;
 
 /// <summary>
-/// What a copy of a leaderless table keeps of one row, and tells the other copies. All numbers are little-endian.
+/// Encodes and merges records. A record is all that a replica of a table without a leader stores of one row, and what
+/// it sends to the other replicas. All numbers are little-endian.
 /// <code>
 /// record  = format:u8 (1), kind:u8, by kind:
 ///   one (1)     = version (to the end)
@@ -21,19 +22,23 @@ namespace RaftCluster.StateMachine.Copies;
 /// </summary>
 public static class CopyRecord
 {
-    /// <summary>The most bytes to which a write may bring a record. Several such records that are merged still fit a frame.</summary>
+    /// <summary>
+    /// The maximum length that a write may give a record. The merge of several such records still fits a frame.
+    /// </summary>
     public const int MostBytes = 10 << 20;
 
-    /// <summary>The most columns to which a write may bring a merged row, removed ones included.</summary>
+    /// <summary>The maximum number of columns that a write may give a merged row, including removed ones.</summary>
     public const int MostColumns = 1000;
 
-    /// <summary>The longest name of such a column, in characters.</summary>
+    /// <summary>The maximum length of such a column's name, in characters.</summary>
     public const int LongestName = 1000;
 
-    /// <summary>The most origins to which a put or a patch may bring a row.</summary>
+    /// <summary>The maximum number of origins (writer ids) that a put or a patch may give a row.</summary>
     public const int MaxOrigins = 400;
 
-    /// <summary>A delete is the way out for a row that has those, so it may add more. A context holds 1,000.</summary>
+    /// <summary>
+    /// A delete must still work on a row that has the maximum, so it may add more. A context holds 1,000.
+    /// </summary>
     private const int MaxOriginsOfDelete = 2 * MaxOrigins;
 
     private const byte Format = 1;
@@ -57,7 +62,7 @@ public static class CopyRecord
         return record;
     }
 
-    /// <summary>Writes a row of which several versions may stand side by side.</summary>
+    /// <summary>Writes a row that may have several concurrent versions, or merged columns.</summary>
     public static byte[] Encode(RowVersions row)
     {
         var writer = new ByteWriter();
@@ -90,19 +95,35 @@ public static class CopyRecord
     }
 
     /// <summary>Writes a row that a write has changed.</summary>
-    /// <returns>Null when it has grown beyond a limit. Merges between copies are never refused, so the format has room for much more.</returns>
-    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false) =>
-        row.Seen.Origins.Length <= Math.Max(
-            MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, isDelete ? MaxOriginsOfDelete : MaxOrigins))
-        && (row.Merged is not { Columns: var columns }
-            || (columns.Count <= Math.Max(MostColumns, before.Merged?.Columns.Count ?? 0) && columns.Keys.All(name => name.Length <= LongestName)))
-        && Encode(row) is var record && (record.Length <= MostBytes || record.Length <= Encode(before).Length)
-            ? record
-            : null;
+    /// <returns>
+    /// Null if it has grown beyond a limit. Merges between replicas are never rejected, so the format itself allows
+    /// much more.
+    /// </returns>
+    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
+    {
+        var originLimit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
+        var allowedOrigins = Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, originLimit));
+        if (row.Seen.Origins.Length > allowedOrigins)
+        {
+            return null;
+        }
 
-    /// <summary>Reads a record of either kind.</summary>
-    /// <param name="record">The record; the contents are slices of it. Empty for a row of which nothing is known.</param>
-    /// <exception cref="InvariantException">It is none that this version of the code knows.</exception>
+        if (row.Merged is { Columns: var columns })
+        {
+            var allowedColumns = Math.Max(MostColumns, before.Merged?.Columns.Count ?? 0);
+            if (columns.Count > allowedColumns || !columns.Keys.All(name => name.Length <= LongestName))
+            {
+                return null;
+            }
+        }
+
+        var record = Encode(row);
+        return record.Length <= MostBytes || record.Length <= Encode(before).Length ? record : null;
+    }
+
+    /// <summary>Reads a record of any kind.</summary>
+    /// <param name="record">The record, of which the contents are slices. Empty for an unknown row.</param>
+    /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
     public static RowVersions Read(ReadOnlyMemory<byte> record)
     {
         if (record.IsEmpty)
@@ -142,9 +163,7 @@ public static class CopyRecord
         return RowVersions.Of(Seen.Of(origins), versions);
     }
 
-    /// <summary>
-    /// Reads the record of a row without a leader. A record that is damaged must fail its own row, and no other.
-    /// </summary>
+    /// <summary>Reads a record without throwing, because a damaged one must fail only its own row.</summary>
     /// <returns>Null when it can't be read.</returns>
     public static RowVersions? TryRead(ReadOnlyMemory<byte> record)
     {
@@ -166,9 +185,11 @@ public static class CopyRecord
     }
 
     /// <summary>
-    /// Brings two records of a row together. One that can't be read gives way, so a write or a sound copy replaces it.
+    /// Merges two records of a row. An unreadable one loses, so that a write or a healthy replica replaces it.
     /// </summary>
-    /// <returns>One of the two, the very same bytes, when the other adds nothing to it; the first if both are equal.</returns>
+    /// <returns>
+    /// The same memory as one of the two, if the other adds nothing to it; the first if both are equal.
+    /// </returns>
     public static ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> mine, ReadOnlyMemory<byte> other)
     {
         if (mine.IsEmpty || other.IsEmpty)
@@ -196,7 +217,8 @@ public static class CopyRecord
             && (one.Seen.Covers(two.Seen), two.Seen.Covers(one.Seen)) is var (isAhead, isBehind)
             && (isAhead != isBehind || (isAhead && one.Columns.IsEmpty != two.Columns.IsEmpty)))
         {
-            // A record that has seen all of the other takes nothing from it: it may have shed a tombstone's columns.
+            // A record that has seen all of the other takes nothing from it, because it may have deliberately dropped a
+            // tombstone's columns.
             return isAhead && (!isBehind || one.Columns.IsEmpty) ? mine : other;
         }
 
@@ -225,7 +247,7 @@ public static class CopyRecord
         return record.Length < at + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[at..]);
     }
 
-    /// <summary>What tells one record from another; 0 for a row of which nothing is known.</summary>
+    /// <summary>The hash by which replicas compare records; 0 for an unknown row.</summary>
     public static ulong HashOf(ReadOnlySpan<byte> record) => record.IsEmpty ? 0 : XxHash3.HashToUInt64(record);
 
     /// <summary>
@@ -238,7 +260,7 @@ public static class CopyRecord
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || CopyValue.IsReadable(version.Content.Span);
 
-    /// <summary>The version of a sound record of the first kind; null for any other record.</summary>
+    /// <summary>The version of a valid record of the first kind; null for any other record.</summary>
     private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record) =>
         record.Span is [Format, One, <= Deleted, .. { Length: >= 16 } rest]
             && BinaryPrimitives.ReadInt64LittleEndian(rest) > 0

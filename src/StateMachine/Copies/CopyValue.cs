@@ -3,7 +3,8 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Copies;
 
 /// <summary>
-/// What a version of a row in a leaderless table says: the content of a <see cref="Versions.RowVersion"/> there.
+/// The content of a <see cref="Versions.RowVersion"/> in a table without a leader: the row's JSON, after a head with
+/// its creation time, write count and expiry.
 /// <code>
 /// content = kind:u8 (0 it stays, 1 it expires, 2 its expiry was moved), [moved:i64 (big-endian)], created:i64,
 /// writes:u32,
@@ -12,9 +13,11 @@ namespace RaftCluster.StateMachine.Copies;
 /// Of two contents with one stamp the greater bytes win. So the latest move of an expiry wins, and it changes no other
 /// version.
 /// </summary>
-/// <param name="Created">The time of the write that made the row; 0 when it is unknown.</param>
+/// <param name="Created">The time of the write that created the row; 0 when it is unknown.</param>
 /// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
-/// <param name="TtlMs">How long after its stamp it is gone; 0 for never. It is below 0 where a wrong clock has pushed the stamp far ahead.</param>
+/// <param name="TtlMs">
+/// How long after its stamp it expires; 0 for never. It is negative if a wrong clock has pushed the stamp far ahead.
+/// </param>
 /// <param name="Value">The row as JSON.</param>
 public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, ReadOnlyMemory<byte> Value)
 {
@@ -22,16 +25,23 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     private const byte IsMoved = 2;
     private const int HeadLength = 1 + 8 + 4;
 
-    /// <summary>Version 0.2.0 kept no head for a merged row whose update outlived a later delete.</summary>
+    /// <summary>Version 0.2.0 stored no head for a merged row whose update outlived a later delete.</summary>
     private const byte Headless = (byte)'{';
 
-    /// <summary>When its expiry was moved, or stated by an earlier write, in microseconds since 1970; else 0.</summary>
+    /// <summary>
+    /// When its expiry was last changed, or set by an earlier write, in microseconds since 1970; otherwise 0.
+    /// </summary>
     public long Moved { get; init; }
 
-    /// <summary>When a version with this content and a time is gone, in microseconds since 1970; null for never.</summary>
+    /// <summary>
+    /// When a version with this content and stamp time expires, in microseconds since 1970; null for never.
+    /// </summary>
     public long? ExpiryOf(long time) => TtlMs == 0 ? null : time + (1000 * TtlMs);
 
-    /// <summary>The same content with another expiry, which may be null for never, in a version of some time.</summary>
+    /// <summary>
+    /// Returns a copy that expires at <paramref name="expiry"/> (null for never), for a version with the stamp time
+    /// <paramref name="time"/>.
+    /// </summary>
     public CopyValue Until(long? expiry, long time) =>
         this with { TtlMs = expiry is not { } end ? 0 : (end - time) / 1000 is not 0 and var ttl ? ttl : 1 };
 
@@ -59,7 +69,7 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
         return content;
     }
 
-    /// <summary>Whether <see cref="Read"/> takes a content.</summary>
+    /// <summary>Whether <see cref="Read"/> accepts a content.</summary>
     public static bool IsReadable(ReadOnlySpan<byte> content) => content switch
     {
         [Headless, ..] => true,
@@ -68,7 +78,7 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     };
 
     /// <summary>Reads the content of a version that is no delete.</summary>
-    /// <exception cref="InvariantException">It is none that any version of this code made.</exception>
+    /// <exception cref="InvariantException">The content is damaged.</exception>
     public static CopyValue Read(ReadOnlyMemory<byte> content)
     {
         var span = content.Span;

@@ -4,11 +4,12 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Copies;
 
 /// <summary>
-/// Expiry in a merged row without a leader. The head of each branch is a <see cref="CopyValue"/> without its value.
+/// Handles the expiry of merged rows in tables without a leader. Each <see cref="Branch"/> of such a row (one for each
+/// concurrent write) expires by itself. Its head is a <see cref="CopyValue"/> without the value.
 /// </summary>
 public static class MergedCopy
 {
-    /// <summary>The row without what has expired.</summary>
+    /// <summary>The row at a time, without the branches that have expired.</summary>
     public static MergedRow At(MergedRow row, long now)
     {
         if (!row.IsBranched)
@@ -23,7 +24,7 @@ public static class MergedCopy
             : row;
     }
 
-    /// <summary>A row that is there, as one version. It lasts as long as its last branch.</summary>
+    /// <summary>An existing row as one version, which expires with its last branch.</summary>
     public static RowVersion VersionOf(MergedRow row)
     {
         if (!row.IsBranched)
@@ -42,15 +43,15 @@ public static class MergedCopy
     public static MergedRow Change(MergedRow row, Func<Stamp, CopyValue, CopyValue> change) =>
         row.WithHeads((stamp, head) => change(stamp, HeadOf(head)).Encode());
 
-    /// <summary>When the expiry of a row was last stated, by a write or a move.</summary>
+    /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
     public static long ExpiryStatedAt(MergedRow row) =>
         row.Branches.Max(static branch => HeadOf(branch.Head).Moved is > 0 and var moved ? moved : branch.Stamp.Time);
 
     /// <summary>
-    /// Gives a branch that has only inherited its expiry a later move of the branch that it has replaced. The move
-    /// would be lost with that branch.
+    /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
+    /// and replaces the branch that has the change, which would otherwise be lost.
     /// </summary>
-    /// <param name="merged">Two records of a row, merged.</param>
+    /// <param name="merged">The merge of two records of a row.</param>
     /// <param name="one">The first of them.</param>
     /// <param name="other">The second.</param>
     public static MergedRow KeepMoves(MergedRow merged, MergedRow one, MergedRow other)

@@ -3,12 +3,16 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Copies;
 
-/// <summary>The records of rows that were deleted or have expired. Times are microseconds since 1970.</summary>
+/// <summary>
+/// Recognizes and builds the records of deleted and expired rows in tables without a leader. Times are microseconds
+/// since 1970.
+/// </summary>
 public static class Tombstones
 {
     /// <summary>
-    /// What an expired version keeps of its value. Its bytes are greater than any row's, so it wins over the version
-    /// that it was made of. A delete would also win over a later expiry that another copy has for that version.
+    /// The value that replaces that of an expired version. Its bytes are greater than any row's, so it wins over the
+    /// original in a merge. A delete can't be used, because it would also win over a later expiry that another replica
+    /// has for that version.
     /// </summary>
     private static readonly byte[] _noValue = "{} "u8.ToArray();
 
@@ -23,7 +27,9 @@ public static class Tombstones
             ? expired
             : expired with { Content = (CopyValue.Read(expired.Content) with { Value = _noValue }).Encode() };
 
-    /// <summary>Whether a row has no live version, and no stamp from the future: a later write would have to exceed that one.</summary>
+    /// <summary>
+    /// Whether a row has no live version, and no stamp from the future, which a later write would have to exceed.
+    /// </summary>
     public static bool IsDead(RowVersions row, long now) => Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));
 
     /// <summary>The time of the latest write that was seen; 0 for none.</summary>
@@ -39,8 +45,8 @@ public static class Tombstones
     }
 
     /// <summary>
-    /// A merged row's tombstone without its columns. Copies forget a tombstone one after the other, and a row that is made anew on the first
-    /// must get no old columns from the last.
+    /// A merged row's tombstone without its columns. Replicas remove a tombstone one after the other, and a row that is
+    /// recreated on the first must not get old columns from the last.
     /// </summary>
     /// <returns>Null when the record has no columns.</returns>
     public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) => CopyRecord.Read(record).Merged switch

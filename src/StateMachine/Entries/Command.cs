@@ -1,13 +1,13 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The short encoding, from the first entry format, of a put, delete or range delete that stands alone. Its <see cref="Operation"/> says
-/// what it does.
+/// A single put, delete or range delete, in the short encoding of the first entry format. The corresponding
+/// <see cref="Operation"/> defines its behaviour.
 /// </summary>
 /// <param name="Table">The table's name: 1 to 128 bytes of UTF-8; <c>kv</c> is built in.</param>
 public abstract record Command(string Table)
 {
-    /// <summary>Makes the operation that it stands for, which lacks the precondition.</summary>
+    /// <summary>Converts the command to its operation, without the precondition.</summary>
     public Operation ToOperation() => this switch
     {
         Put put => new Operation.Put(Table, put.Key, put.Value, put.ContentType),
@@ -25,7 +25,7 @@ public abstract record Command(string Table)
         _ => throw new InvariantException("a command's operation does not fail"),
     };
 
-    /// <summary>Makes the answer to a command from the number that <see cref="CountOf"/> describes.</summary>
+    /// <summary>Builds the outcome of a command from the number that <see cref="CountOf"/> describes.</summary>
     internal static Outcome OutcomeOf(CommandKind kind, long revision, long count) => kind switch
     {
         CommandKind.Put => new Outcome.Written(revision, count),
@@ -33,10 +33,10 @@ public abstract record Command(string Table)
         _ => new Outcome.Deleted(revision, count),
     };
 
-    /// <summary>Writes a row, new or in place of the old one.</summary>
+    /// <summary>Inserts or replaces a row.</summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
-    /// <param name="Value">The value, as it came.</param>
+    /// <param name="Value">The value, stored unchanged.</param>
     /// <param name="ContentType">The value's media type, at most 255 bytes; null when none was given.</param>
     /// <param name="When">What must be true of the row.</param>
     public sealed record Put(

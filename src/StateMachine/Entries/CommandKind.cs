@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>What a transaction may be, as they are numbered in a log entry.</summary>
+/// <summary>The kinds of transactions, with the numbers that identify them in a log entry.</summary>
 public enum CommandKind : byte
 {
     /// <summary><see cref="Command.Put"/>.</summary>
@@ -15,10 +15,12 @@ public enum CommandKind : byte
     /// <summary><see cref="StateMachine.Transaction"/>.</summary>
     Transaction = 4,
 
-    /// <summary>Any other kind, with an idempotency key or fences.</summary>
+    /// <summary>A wrapper that adds an idempotency key or fences to another kind.</summary>
     Framed = 5,
 
-    /// <summary>Any other kind, framed or not, that has something of a later format, which is named before it.</summary>
+    /// <summary>
+    /// A wrapper that names the later entry format which the wrapped transaction, framed or not, requires.
+    /// </summary>
     Later = 6,
 
     /// <summary><see cref="StateMachine.Clearing"/>.</summary>

@@ -3,12 +3,13 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The fast path of most writes: from the entry's bytes straight into the rows, without an overlay or a copy of the value. It refuses
-/// nothing. If a lease, a quota, another site or a system table has a say, it leaves the command to its <see cref="Operation"/>.
+/// The fast path for most writes: applies a command straight from the entry's bytes to the rows, without an overlay or
+/// a copy of the value. It never rejects a command. If a lease, a quota, another site or a system table could affect
+/// the result, the command runs as an <see cref="Operation"/> instead.
 /// </summary>
 internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas quotas, SharedTables shared)
 {
-    /// <summary>Whether a command may go this way. Its row is the one that was found last.</summary>
+    /// <summary>Whether a command can use the fast path. Its row must be the one that was last looked up.</summary>
     public bool Takes(in TransactionView command, in RowMetadata held) =>
         held.Lease == 0 && !SystemTables.IsSystem(command.Table) && !shared.Has(command.Table) && command.Kind switch
         {
@@ -17,7 +18,7 @@ internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas 
             _ => true,
         };
 
-    /// <summary>Applies a command that it takes.</summary>
+    /// <summary>Applies a command that <see cref="Takes"/> has accepted.</summary>
     /// <returns>The version that it wrote, or the number of rows that it removed.</returns>
     public long Apply(in TransactionView command, in RowMetadata held, long revision)
     {

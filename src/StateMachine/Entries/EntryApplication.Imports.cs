@@ -2,11 +2,12 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <content>Revisions of another store, repeated in their order.</content>
+/// <content>Replays the revisions of another store, in their order.</content>
 internal sealed partial class EntryApplication
 {
-    /// <returns>The results of the revisions before the first that failed; its failure, when it is the first of
-    /// all.</returns>
+    /// <returns>
+    /// The results of the revisions before the first failed one; or the failure, if the very first revision failed.
+    /// </returns>
     private Outcome Import(
         ref AppliedPosition position, ImmutableArray<Operation> operations, ReadOnlySpan<Fence> fences)
     {

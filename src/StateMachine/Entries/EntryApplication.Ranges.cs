@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine;
 /// <content>Removing many rows in one revision.</content>
 internal sealed partial class EntryApplication
 {
-    /// <summary>Removes the rows of a range together: what that costs does not depend on how many they are.</summary>
+    /// <summary>Removes the rows of a range at once, at a cost that does not depend on their number.</summary>
     private Outcome Clear(ref AppliedPosition position, Clearing clearing, ReadOnlySpan<Fence> fences)
     {
         var overlay = new Overlay(_rows, position);
@@ -29,7 +29,7 @@ internal sealed partial class EntryApplication
 
         if (_shared.Has(table))
         {
-            // What other clusters must hear of is removed row by row.
+            // A shared table is cleared row by row, because the other sites must receive each delete.
             var removed = Operation.DeleteRange.Remove(overlay, clearing.Table, range);
             if (Refuse(position, overlay) is { } refused)
             {
@@ -51,6 +51,6 @@ internal sealed partial class EntryApplication
         return first with { Revision = position.Revision, Results = first.Results.Add(new OperationResult.RangeDeleted(size.Rows)) };
     }
 
-    /// <summary>Rows that are removed together.</summary>
+    /// <summary>A range of rows that is removed at once.</summary>
     private readonly record struct Cleared(byte[] Table, KeyRange Range, TableSize Size);
 }

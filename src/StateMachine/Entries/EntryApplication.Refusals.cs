@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
-/// <content>Why nothing may come of what a transaction did, once all of it is known.</content>
+/// <content>The checks that can reject a transaction once all of its changes are known.</content>
 internal sealed partial class EntryApplication
 {
     private Outcome.Failed? Refuse(in AppliedPosition position, Overlay overlay) =>
@@ -11,7 +11,7 @@ internal sealed partial class EntryApplication
             ? new Outcome.Failed(position.Revision, kind, -1, why)
             : OverQuota(position, overlay);
 
-    /// <summary>Why what a transaction did would make a table larger than it may be; null when it would not.</summary>
+    /// <summary>Returns a failure if the transaction's changes would exceed a table's quota; otherwise null.</summary>
     private Outcome.Failed? OverQuota(in AppliedPosition position, Overlay overlay)
     {
         if (!_quotas.Any)

@@ -7,8 +7,8 @@ namespace RaftCluster.StateMachine;
 internal sealed partial class EntryApplication
 {
     /// <summary>
-    /// Applies the transactions of another site, each in a revision of its own. The operations behind the merge come last.
-    /// No quota and no guard refuses any of it: the other site has acknowledged it.
+    /// Applies the transactions of another site, each in its own revision, and then the operations that follow the
+    /// merge. Quotas and guards are not checked, because the other site has already acknowledged these writes.
     /// </summary>
     private Outcome MergeChanges(ref AppliedPosition position, Transaction transaction, Operation.MergeChanges merge)
     {
@@ -43,7 +43,8 @@ internal sealed partial class EntryApplication
 
         if (_shared.HasHomes)
         {
-            // Clients whose writes went to a home are told the position's revision. It must not pass for the tag of somebody else's write.
+            // A client whose write was forwarded to a home site receives the revision of the position update. That
+            // revision must not look like the tag of another client's write, so it is kept separate.
             Commit(ref position, overlay, isStamped: true);
             overlay = new Overlay(_rows, position);
         }
@@ -66,7 +67,7 @@ internal sealed partial class EntryApplication
                     record.Versions.Newest!, ConflictRecord.WinnersOf(record), copiedFrom: sender);
                 break;
             case (SiteChangeKind.CopiedLost, { } table):
-                // It notes no source, or the sites could hand a dropped version round for ever.
+                // No source is recorded. Otherwise the sites could pass a dropped version around forever.
                 new RowLosses(overlay, _shared, table, record.Key).Keep(
                     record.Versions.Newest!, ConflictRecord.WinnersOf(record));
                 break;
@@ -85,7 +86,10 @@ internal sealed partial class EntryApplication
         }
     }
 
-    /// <summary>Yields the whole changes of the staged parts, which it removes, and then of the list's end.</summary>
+    /// <summary>
+    /// Yields the complete changes from the staged chunks and then from the final chunk in the operation. Deletes the
+    /// staged chunks.
+    /// </summary>
     private IEnumerable<ReadOnlyMemory<byte>> Gather(Overlay overlay, Operation.MergeChanges merge)
     {
         if (merge.Staged.IsEmpty)
@@ -94,7 +98,7 @@ internal sealed partial class EntryApplication
             yield break;
         }
 
-        // The first revision removes the parts, and later ones still need them.
+        // Retain the chunks, because the first revision deletes them and later revisions still need them.
         var keys = KeyRange.Prefix(merge.Staged);
         var parts = overlay.Walk(SystemTables.Staged, keys).Select(part => _rows.Hold(part.Value)).ToList();
         _ = Operation.DeleteRange.Remove(overlay, SystemTables.Staged, keys);
@@ -108,9 +112,13 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>
-    /// Ends the sharing of a table whose new definition names no sites. Versions that stood beside its rows stay readable as lost ones.
+    /// Stops sharing a table whose new definition names no sites. Conflicting versions of its rows stay readable as
+    /// lost versions.
     /// </summary>
-    /// <returns>The table's records, which would mislead a later sharing; null when none are to go.</returns>
+    /// <returns>
+    /// The table's version records, which must be removed because they would mislead if the table is shared again; null
+    /// if there are none.
+    /// </returns>
     private Cleared? EndSharing(in AppliedPosition position, Overlay overlay)
     {
         if (overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8)) is not { } defined
@@ -137,7 +145,9 @@ internal sealed partial class EntryApplication
         return size.Rows > 0 ? new Cleared(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
     }
 
-    /// <summary>Removes the lost versions of a table that is dropped: a later table of its name must not show them.</summary>
+    /// <summary>
+    /// Removes the lost versions of a dropped table, so that a later table with the same name does not show them.
+    /// </summary>
     private void DropLostVersions(Overlay overlay, string table)
     {
         if (_shared.Conflicts.Lost.ContainsKey(table) && !overlay.Look(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists)

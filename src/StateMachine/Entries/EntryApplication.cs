@@ -7,8 +7,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Decides what an entry does. Everything follows from the entry and the rows: no clock, no chance, no storage but
-/// the ports. For one thread.
+/// Applies log entries to the rows. Each transaction is evaluated against an <see cref="Overlay"/>, which buffers its
+/// changes; if it is accepted, the changes are written as one revision. The result depends only on the entry and the
+/// rows, with no clock, no randomness and no storage but the given interfaces, so every node computes the same state.
+/// Not thread-safe.
 /// </summary>
 internal sealed partial class EntryApplication
 {
@@ -22,7 +24,10 @@ internal sealed partial class EntryApplication
     private readonly List<LeaseEvent> _leaseEvents = [];
     private long _placements;
 
-    /// <summary>The leader's clock at the entry. The history's time is ahead of it if a clock once was.</summary>
+    /// <summary>
+    /// The leader's timestamp in the current entry. The position's time is later than this if an earlier leader's clock
+    /// ran ahead.
+    /// </summary>
     private long _leaderTime;
 
     public EntryApplication(IRowChanges rows, IKeptRecords kept)
@@ -59,7 +64,7 @@ internal sealed partial class EntryApplication
     /// <inheritdoc cref="Quotas.LeaderlessChanges"/>
     public long LeaderlessChanges => _quotas.LeaderlessChanges + _placements;
 
-    /// <summary>How often a token or a role was written or removed.</summary>
+    /// <summary>Counts the writes and deletes of tokens and roles.</summary>
     public long TokenChanges { get; private set; }
 
     /// <summary>Whether any table is written at one site alone.</summary>
@@ -71,14 +76,14 @@ internal sealed partial class EntryApplication
     /// <summary>How many conflicts the rows of shared tables have.</summary>
     public ConflictCounts Conflicts => _shared.Conflicts;
 
-    /// <summary>The leases that the last entry made or ended, in order.</summary>
+    /// <summary>The leases that the last entry created or ended, in order.</summary>
     public IReadOnlyList<LeaseEvent> LeaseEvents => _leaseEvents;
 
     /// <summary>Applies one entry.</summary>
     /// <param name="before">The position before it.</param>
     /// <param name="index">The entry's index, above the position's.</param>
     /// <param name="term">The entry's term, not below the position's.</param>
-    /// <param name="entry">The entry; empty for one that concerns consensus alone.</param>
+    /// <param name="entry">The entry; empty for one that only Raft itself uses.</param>
     /// <param name="outcomes">What each transaction did.</param>
     /// <returns>The position after it.</returns>
     public AppliedPosition Apply(
@@ -126,6 +131,8 @@ internal sealed partial class EntryApplication
 
     private Outcome Framed(ref AppliedPosition position, in TransactionView transaction, TransactionFrame frame)
     {
+        // A retry gets the stored outcome of the first attempt. A different request under the same idempotency key is
+        // rejected.
         if (frame.Key is { } asked && _kept.Find(asked, position.Time) is { } kept)
         {
             return kept.RequestHash == asked.RequestHash
@@ -176,7 +183,10 @@ internal sealed partial class EntryApplication
             _ => throw new InvariantException($"unknown command {transaction.Kind}"),
         };
 
-    /// <summary>Applies an operation that stands alone. Its answer names a missing lock before a precondition that is not met.</summary>
+    /// <summary>
+    /// Applies a single put, delete or range delete. A missing fence is reported in preference to a failed
+    /// precondition.
+    /// </summary>
     private Outcome RunCommand(ref AppliedPosition position, in TransactionView command, ReadOnlySpan<Fence> fences)
     {
         var isRange = command.Kind == CommandKind.DeleteRange;
@@ -248,11 +258,11 @@ internal sealed partial class EntryApplication
         _rows.Log(position.Revision, _changes.Record);
     }
 
-    /// <summary>Writes what a transaction did, if anything is left of it.</summary>
-    /// <param name="position">Where it stands, and then with the transaction.</param>
-    /// <param name="overlay">What it did.</param>
-    /// <param name="cleared">What it removes together besides; null for nothing.</param>
-    /// <param name="isStamped">Whether it came from another site, with its stamps.</param>
+    /// <summary>Writes a transaction's changes as one revision. Creates no revision if nothing changed.</summary>
+    /// <param name="position">The position before the transaction; updated to the position after it.</param>
+    /// <param name="overlay">The transaction's changes.</param>
+    /// <param name="cleared">A range to remove in the same revision; null for none.</param>
+    /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
     private void Commit(ref AppliedPosition position, Overlay overlay, Cleared? cleared = null, bool isStamped = false)
     {
         if (_shared is { Any: true, HasSecondRules: true } && !isStamped)
@@ -333,7 +343,7 @@ internal sealed partial class EntryApplication
         }
     }
 
-    /// <summary>What is kept in memory beside the rows of system tables.</summary>
+    /// <summary>Updates the in-memory state that is derived from system tables.</summary>
     private void Follow(OverlayRow row)
     {
         if (!SystemTables.IsSystem(row.Id.Table))

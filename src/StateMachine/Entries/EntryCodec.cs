@@ -40,13 +40,15 @@ public static class EntryCodec
     private const byte PlainFormat = 1;
     private const int LengthOfLater = 2;
 
-    // UTF-16 that is no text must not be replaced in silence: two names could become one.
+    // Invalid UTF-16 must throw instead of being replaced: otherwise two different names could get the same bytes.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     /// <summary>Encodes a transaction of one command, ready for <see cref="ComposeEntry"/>. The value is copied once.</summary>
     /// <param name="command">The command, within <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">The command is beyond a limit: its maker did not check it.</exception>
+    /// <exception cref="InvariantException">
+    /// The command exceeds a limit that the caller should have checked.
+    /// </exception>
     public static byte[] EncodeTransaction(Command command) => command switch
     {
         Command.Put put => EncodePut(
@@ -59,14 +61,21 @@ public static class EntryCodec
     /// <summary>Encodes a transaction of several operations.</summary>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">Something is beyond a limit: its maker did not check it.</exception>
+    /// <exception cref="InvariantException">
+    /// The transaction exceeds a limit that the caller should have checked.
+    /// </exception>
     public static byte[] EncodeTransaction(Transaction transaction) => EncodeTransactionOf(EntryFormats.OfTransactions, transaction);
 
-    /// <summary>Encodes a transaction of several operations whose values not every reader of its operations understands.</summary>
-    /// <param name="oldest">The oldest format whose readers do.</param>
+    /// <summary>
+    /// Encodes a transaction that contains values which older nodes do not understand, even though they know its
+    /// operations.
+    /// </summary>
+    /// <param name="oldest">The oldest entry format whose readers understand those values.</param>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">Something is beyond a limit: its maker did not check it.</exception>
+    /// <exception cref="InvariantException">
+    /// The transaction exceeds a limit that the caller should have checked.
+    /// </exception>
     public static byte[] EncodeTransactionOf(byte oldest, Transaction transaction)
     {
         var writer = new ByteWriter();
@@ -86,7 +95,9 @@ public static class EntryCodec
     /// <summary>Encodes a transaction that removes all rows of a range together.</summary>
     /// <param name="clearing">The transaction, within <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">Something is beyond a limit: its maker did not check it.</exception>
+    /// <exception cref="InvariantException">
+    /// The transaction exceeds a limit that the caller should have checked.
+    /// </exception>
     public static byte[] EncodeTransaction(Clearing clearing)
     {
         var writer = new ByteWriter();
@@ -98,10 +109,12 @@ public static class EntryCodec
         return WithLength(writer);
     }
 
-    /// <summary>Puts an idempotency key and fences before a transaction.</summary>
-    /// <param name="key">The name under which its outcome is kept; null for none.</param>
+    /// <summary>Wraps an encoded transaction in a frame with an idempotency key and fences.</summary>
+    /// <param name="key">The idempotency key under which the outcome is stored; null for none.</param>
     /// <param name="fences">The locks that the writer holds; at most 255.</param>
-    /// <param name="encodedTransaction">What <see cref="EncodeTransaction(Command)"/> made, of either kind.</param>
+    /// <param name="encodedTransaction">
+    /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
+    /// </param>
     /// <returns>The framed transaction with its length in front, exactly sized.</returns>
     /// <exception cref="InvariantException">Something is beyond a limit, or the transaction is framed already.</exception>
     public static byte[] EncodeFramed(
@@ -151,8 +164,8 @@ public static class EntryCodec
         return transaction;
     }
 
-    /// <summary>Puts a header before encoded transactions.</summary>
-    /// <param name="id">The entry's own name.</param>
+    /// <summary>Builds a log entry from a header and encoded transactions.</summary>
+    /// <param name="id">The id that identifies the entry.</param>
     /// <param name="time">The leader's time in microseconds since 1970 (UTC); not negative.</param>
     /// <param name="transactions">What <see cref="EncodeTransaction(Command)"/> made, at most <see cref="MaximumTransactions"/>.</param>
     /// <returns>The entry in one exactly sized array.</returns>
@@ -161,8 +174,8 @@ public static class EntryCodec
         ComposeEntryUnder(stateVersion: 0, id, time, transactions);
 
     /// <summary>
-    /// Composes an entry for a cluster. From <see cref="EntryFormats.OfNewestStore"/> on it has the cluster's state
-    /// version as its format, which tells each store that it may use the formats of that version.
+    /// Builds an entry for a cluster with a given state version. From <see cref="EntryFormats.OfNewestStore"/> on, the
+    /// entry's format is that version, which tells each store that it may use the storage formats of that version.
     /// </summary>
     /// <inheritdoc cref="ComposeEntry"/>
     public static byte[] ComposeEntryUnder(
@@ -196,8 +209,12 @@ public static class EntryCodec
         return entry;
     }
 
-    /// <summary>The oldest format in which an entry with a transaction can be written: who reads that one can apply it.</summary>
-    /// <param name="encodedTransaction">What <see cref="EncodeTransaction(Command)"/> made, of either kind.</param>
+    /// <summary>
+    /// The oldest entry format that can carry the transaction. Any node that reads this format can apply it.
+    /// </summary>
+    /// <param name="encodedTransaction">
+    /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
+    /// </param>
     public static byte FormatOf(ReadOnlySpan<byte> encodedTransaction) => KindOf(encodedTransaction) switch
     {
         <= CommandKind.DeleteRange => PlainFormat,
@@ -205,7 +222,7 @@ public static class EntryCodec
         _ => EntryFormats.OfTransactions,
     };
 
-    /// <summary>Reads what stands before the transactions.</summary>
+    /// <summary>Reads the header of an entry.</summary>
     /// <param name="entry">An entry that is not empty.</param>
     /// <exception cref="InvariantException">The header is cut short, or of a format this code does not know.</exception>
     public static EntryHeader ReadHeader(ReadOnlySpan<byte> entry)
@@ -219,9 +236,9 @@ public static class EntryCodec
     /// <exception cref="InvariantException">The header is cut short, or of a format this code does not know.</exception>
     public static EntryReader ReadTransactions(ReadOnlySpan<byte> entry) => new(entry);
 
-    /// <summary>Reads the kind of a transaction, past what says that it is of a later format.</summary>
-    /// <param name="reader">Stands at its beginning.</param>
-    /// <param name="format">That of the entry.</param>
+    /// <summary>Reads the kind of a transaction, skipping a <see cref="CommandKind.Later"/> wrapper.</summary>
+    /// <param name="reader">Positioned at the start of the transaction.</param>
+    /// <param name="format">The entry's format.</param>
     internal static CommandKind ReadKind(scoped ref SpanReader reader, byte format = Format)
     {
         var kind = (CommandKind)reader.U8("command kind");

@@ -6,42 +6,51 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Estimates what the transactions of one entry take on the disk. A row that is removed or replaced stays as history,
-/// so a short transaction can cost gigabytes. Each transaction sees how far those before it may have grown a row.
+/// Estimates the disk space that the transactions of one entry need. A removed or replaced row stays as history, so a
+/// short transaction can cost gigabytes. The estimate for each transaction includes how much the earlier ones may have
+/// grown its rows.
 /// </summary>
 /// <param name="rows">The rows before the entry.</param>
-/// <param name="most">Where to stop counting.</param>
-/// <param name="slack">By how much the sum may be too high, which spares the lookups in small tables.</param>
+/// <param name="most">Counting stops above this many bytes.</param>
+/// <param name="slack">
+/// How many bytes the estimate may be too high. This lets a small table be counted as a whole, without looking up its
+/// rows.
+/// </param>
 public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
 {
     /// <summary>The cost of a transaction whose operations may name any number of rows.</summary>
     public const long Unbounded = 1L << 46;
 
-    /// <summary>What a byte from another site costs: a merged row is stored beside its record.</summary>
+    /// <summary>
+    /// The cost of each byte from another site: a merged row is stored together with its version record.
+    /// </summary>
     public const int PerMergedByte = 5;
 
     /// <summary>The cost of rewriting the longest row with the longest record.</summary>
     private const long LongestRewrite = 24 << 20;
 
-    /// <summary>How a byte of a request can grow once it is stored: an element of a merged row gets a stamp.</summary>
+    /// <summary>
+    /// The factor by which request bytes can grow when stored, because each element of a merged row gets a stamp.
+    /// </summary>
     private const int StoredPerByte = 40;
 
-    /// <summary>What a change takes beside its row: a tombstone, and its part of the change log.</summary>
+    /// <summary>The overhead of one change: a tombstone, and its record in the change log.</summary>
     private const int PerChange = 128;
 
     private const int LengthOfMadeKey = 19;
 
-    // By the hashes of rows. Two rows that share a hash only make the sum higher.
+    // The bytes written to each row so far, by the hash of its name. A hash collision only raises the estimate.
     private readonly Dictionary<ulong, long> _stated = [];
     private readonly Dictionary<string, bool> _isCountedWhole = new(StringComparer.Ordinal);
     private readonly bool _hasRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
     private long _longestUnderMadeKey;
     private long _slack = slack;
 
-    // The first transaction has none before it, and its own values grow only when it is written.
+    // 1 for the first transaction: no earlier one has grown its rows, and its own values grow only when they are
+    // stored.
     private int _perByte = 1;
 
-    /// <summary>The bytes so far. What is above the place to stop may be short of the truth.</summary>
+    /// <summary>The estimate so far. Once it exceeds the limit, it is only a lower bound.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>What a transaction costs at most, whatever the rows are.</summary>
@@ -66,14 +75,14 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         }
         else if (transaction.Clearing is { } clearing)
         {
-            // Its rows stay where they are until there is room, unless other sites must hear of each.
+            // The cleared rows stay in place until there is free space, unless other sites must receive each delete.
             if (IsShared(clearing.Table))
             {
                 RemoveRange(clearing.Table, clearing.Range);
             }
             else if (clearing.First.Then.Any(static one => one is Operation.Delete { Table: SystemTables.Tables }))
             {
-                // The lost versions of a table that is dropped go one by one.
+                // The lost versions of a dropped table are removed one by one.
                 RemoveRange(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
             }
         }
@@ -110,7 +119,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         switch (operation)
         {
             case Operation.Delete { Table: SystemTables.Tables or SystemTables.Tokens }:
-                // A drop or a revocation must work on any disk, and such a row is short.
+                // Dropping a table or revoking a token must work even on a full disk, and these rows are short.
                 break;
             case Operation.Delete delete:
                 Replace(delete.Table, delete.Key.Span, stated: 0);
@@ -173,23 +182,31 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         }
     }
 
-    /// <summary>The row moves into the history. Its record may keep what it had, so that is written anew.</summary>
+    /// <summary>
+    /// Counts a row that moves into the history. Its version record may retain the old content, so that is counted as
+    /// written again.
+    /// </summary>
     private void Replace(string table, ReadOnlySpan<byte> key, int stated)
     {
         var row = IsCountedWhole(table) ? 0 : LengthOfRow(table, key);
         Bytes += PerChange + row + (2 * LengthOfRecord(table, key)) + Grow(table, key, stated);
     }
 
-    /// <summary>The whole row is written anew, beside its history.</summary>
+    /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
     private void Rewrite(string table, ReadOnlySpan<byte> key, int stated) =>
         Bytes += PerChange
             + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, stated)));
 
-    /// <summary>Nothing spares a merged record the entry's temporary files, which double a rewrite.</summary>
+    /// <summary>
+    /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
+    /// cost of a rewrite.
+    /// </summary>
     private void Renew(RowName row) =>
         Bytes += 4 * (LengthOfRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, stated: 0));
 
-    /// <summary>The link has counted the rows that its staged changes replace.</summary>
+    /// <summary>
+    /// Counts changes from another site. For staged changes, the link has already counted the rows that they replace.
+    /// </summary>
     private void Merge(Operation.MergeChanges merge)
     {
         if (!merge.Staged.IsEmpty)
@@ -204,7 +221,7 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
             Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length));
     }
 
-    /// <summary>When a sharing ends, the open versions of its records are written anew as lost ones.</summary>
+    /// <summary>When a table stops being shared, its conflicting versions are written again as lost versions.</summary>
     private void EndSharing(string table, ReadOnlySpan<byte> definition)
     {
         if (IsShared(table) && SharedTable.Read(table, definition) is null)
@@ -223,8 +240,8 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
         }
     }
 
-    /// <summary>Notes bytes that go into a row.</summary>
-    /// <returns>By how much the entry may have grown the row with them.</returns>
+    /// <summary>Records that bytes are written to a row.</summary>
+    /// <returns>How much the entry may have grown the row so far.</returns>
     private long Grow(string table, ReadOnlySpan<byte> key, int stated)
     {
         var hash = XxHash3.HashToUInt64(key, seed: (long)XxHash3.HashToUInt64(MemoryMarshal.AsBytes(table.AsSpan())));
@@ -234,7 +251,10 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
 
     private long Stored(long stated) => Math.Min(stated * _perByte, LongestRewrite / 2);
 
-    /// <summary>Counts all rows of a small table once: an entry can't move more of them into the history.</summary>
+    /// <summary>
+    /// Whether the table is small enough to be counted once in full, which this method then does. An entry can't move
+    /// more than that into the history.
+    /// </summary>
     private bool IsCountedWhole(string table)
     {
         if (!_isCountedWhole.TryGetValue(table, out var isWhole))
@@ -257,7 +277,10 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
     private long LengthOfRow(string table, ReadOnlySpan<byte> key) =>
         rows.Get(table, key, rows.Position.Revision) is { } row ? key.Length + row.Value.Length : 0;
 
-    /// <summary>The record beside a shared row holds a merged row once more, or its open versions.</summary>
+    /// <summary>
+    /// The length of a shared row's version record, which holds a second copy of a merged row, or the conflicting
+    /// versions.
+    /// </summary>
     private long LengthOfRecord(string table, ReadOnlySpan<byte> key) =>
         _hasRecords && !SystemTables.IsSystem(table)
             ? LengthOfRow(SystemTables.Versions, SharedRows.KeyOf(table, key))

@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Goes through the transactions of one entry.</summary>
+/// <summary>Iterates over the transactions of one log entry.</summary>
 public ref struct EntryReader
 {
     private SpanReader _reader;
@@ -13,7 +13,7 @@ public ref struct EntryReader
         _left = Header.Count;
     }
 
-    /// <summary>What stands before the transactions.</summary>
+    /// <summary>The entry's header.</summary>
     public EntryHeader Header { get; }
 
     /// <summary>Reads the next transaction.</summary>
@@ -34,7 +34,7 @@ public ref struct EntryReader
         return true;
     }
 
-    /// <summary>Reads a transaction that is in no entry yet.</summary>
+    /// <summary>Reads an encoded transaction that is not part of an entry.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
     /// <exception cref="InvariantException">It is malformed.</exception>
     public static TransactionView ReadAlone(ReadOnlySpan<byte> transaction)
@@ -64,7 +64,9 @@ public ref struct EntryReader
         };
     }
 
-    /// <summary>Reads the next put or delete without a frame. It passes over all else, which costs objects to read.</summary>
+    /// <summary>
+    /// Reads the next unframed put or delete. Skips all other transactions, because decoding them allocates.
+    /// </summary>
     internal bool NextOfOneRow(out TransactionView write)
     {
         for (; _left > 0; _left--)

@@ -2,10 +2,16 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Tells transactions that make rows from those that make room, or only read.</summary>
+/// <summary>
+/// Inspects an encoded transaction before it is proposed: whether it can add data or only deletes and reads, and how
+/// much memory its keys need.
+/// </summary>
 public static class Growth
 {
-    /// <summary>Whether a transaction may make or rewrite rows: in either branch it puts, patches, adds, or makes a lease or a lock.</summary>
+    /// <summary>
+    /// Whether a transaction may create or rewrite rows: either branch puts, patches, adds, or creates a lease or a
+    /// lock.
+    /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <exception cref="InvariantException">It is framed, or not a transaction.</exception>
     public static bool IsIn(ReadOnlySpan<byte> transaction)
@@ -15,7 +21,7 @@ public static class Growth
         return read.Kind == CommandKind.Put || OperationsOf(read).Any(Grows);
     }
 
-    /// <summary>Whether a transaction may make or rewrite rows in the tables of users.</summary>
+    /// <summary>Whether a transaction may create or rewrite rows in user tables.</summary>
     public static bool IsOfUsersRows(in TransactionView transaction) => transaction.Kind == CommandKind.Put
         ? !SystemTables.IsSystem(transaction.Table)
         : OperationsOf(transaction).Where(Grows).Any(static operation =>
@@ -36,11 +42,13 @@ public static class Growth
         return EntryCodec.ReadKind(ref reader) is CommandKind.Put or CommandKind.Delete;
     }
 
-    /// <summary>Whether all its operations are on the cluster's own tables, as those on leases and locks are.</summary>
+    /// <summary>Whether all operations are on system tables, as those on leases and locks are.</summary>
     public static bool NamesOnlySystemTables(in TransactionView transaction) =>
         OperationsOf(transaction).All(static operation => SystemTables.IsSystem(operation.Table));
 
-    /// <summary>The operations of all branches. Of a clearing, those beside the removal of its range.</summary>
+    /// <summary>
+    /// The operations of all branches. For a clearing, the operations that accompany the removal of its range.
+    /// </summary>
     internal static IEnumerable<Operation> OperationsOf(in TransactionView transaction) => transaction switch
     {
         { Transaction: { } whole } => All(whole.Then.Concat(whole.Else)),
@@ -48,11 +56,11 @@ public static class Growth
         _ => [transaction.ToCommand().ToOperation()],
     };
 
-    /// <summary>What the keys of a transaction ask of each node's memory.</summary>
+    /// <summary>Estimates the memory that the keys of a transaction need on each node.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="store">The rows; null to count only the long keys.</param>
-    /// <param name="leases">What this node knows of leases; null to leave them out.</param>
-    /// <param name="most">Where to stop counting the memory for removals.</param>
+    /// <param name="leases">This node's estimates for leases; null to ignore leases.</param>
+    /// <param name="most">The limit at which to stop counting the memory for removals.</param>
     public static KeyMemory MemoryOfKeys(
         ReadOnlySpan<byte> transaction, IStateMachine? store = null, LeaseMemory? leases = null, long most = 0)
     {
@@ -80,11 +88,12 @@ public static class Growth
     }
 
     /// <summary>
-    /// Whether the keys of a transaction's ranges, and of the leases that it ends, take more than so much memory.
+    /// Whether the keys of a transaction's ranges, and of the leases that it ends, need more than
+    /// <paramref name="most"/> bytes of memory.
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="store">The rows.</param>
-    /// <param name="most">The bytes.</param>
+    /// <param name="most">The limit in bytes.</param>
     public static bool RemovesMoreThan(ReadOnlySpan<byte> transaction, IStateMachine store, long most)
     {
         if (EndOfLeases(transaction) is not { } end)
@@ -98,7 +107,7 @@ public static class Growth
             row => (sum += RemovalMemory.OfLeasedRow(row.Key.Length)) > most);
     }
 
-    /// <summary>The end of leases that is all of a transaction; null for any other transaction.</summary>
+    /// <summary>Returns the operation if the transaction only ends leases; otherwise null.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     public static Operation.EndLeases? EndOfLeases(ReadOnlySpan<byte> transaction)
     {

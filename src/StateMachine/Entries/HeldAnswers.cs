@@ -3,12 +3,12 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Counts the rows in an outcome against its entry's memory. Each transaction has a limit for its answer, but an entry
-/// has thousands of transactions.
+/// Counts the rows in an outcome against the memory of its entry. Each transaction's response has a size limit, but one
+/// entry can have thousands of transactions.
 /// </summary>
 internal static class HeldAnswers
 {
-    /// <summary>Keeps an outcome until it is sent.</summary>
+    /// <summary>Retains the rows of an outcome until the response is sent.</summary>
     /// <returns>An equal outcome.</returns>
     public static Outcome Hold(this IRowChanges rows, Outcome outcome) => outcome switch
     {

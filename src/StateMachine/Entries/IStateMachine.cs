@@ -3,46 +3,51 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The replicated rows: fed with committed log entries in order, read through views. Everything it does follows
-/// from the entries alone, so that replicas are equal byte for byte.
+/// The replicated rows. Consensus applies committed log entries in order, and readers take consistent views. The state
+/// depends only on the entries, so all replicas are equal byte for byte.
 /// </summary>
 public interface IStateMachine : IDisposable
 {
-    /// <summary>How far it has come. Safe to read from any thread.</summary>
+    /// <summary>The position of the last applied entry. Safe to read from any thread.</summary>
     AppliedPosition Applied { get; }
 
     /// <summary>The position that is safe on this node's disk: the log must keep every entry after its index.</summary>
     AppliedPosition Persisted { get; }
 
     /// <summary>
-    /// Applies one committed entry. Called by one thread at a time, with increasing indexes (gaps are entries that
-    /// concern consensus alone).
+    /// Applies one committed entry. Called by one thread at a time, with increasing indexes (gaps are entries that only
+    /// Raft itself uses).
     /// </summary>
     /// <param name="index">The entry's index, above <see cref="Applied"/>'s.</param>
     /// <param name="term">The entry's term.</param>
-    /// <param name="entry">The entry as <see cref="EntryCodec"/> made it; empty for one that concerns consensus alone.</param>
+    /// <param name="entry">
+    /// The entry as <see cref="EntryCodec"/> encoded it; empty for one that only Raft itself uses.
+    /// </param>
     /// <returns>What each transaction of the entry did, in their order.</returns>
     /// <exception cref="InvariantException">The entry is out of order or not one that any version of this code made: the process must stop.</exception>
     IReadOnlyList<Outcome> Apply(long index, long term, ReadOnlyMemory<byte> entry);
 
-    /// <summary>Who hears of leases; null for nobody. Set before the first entry is applied, or between two.</summary>
+    /// <summary>Notified when leases start and end; may be null. Set it only while no entry is being applied.</summary>
     ILeaseListener? LeaseListener { get; set; }
 
     /// <summary>
-    /// Rises when a table without a leader was defined or dropped, once that can be read; 0 while there was none since the store was opened. Safe
-    /// from any thread.
+    /// Increases when a table without a leader is defined or dropped, as soon as readers can see that. It is 0 while
+    /// there has been no such table since the store was opened. Safe from any thread.
     /// </summary>
     long DefinitionsVersion => 0;
 
-    /// <summary>Called after that has risen, by the thread that applies: what takes long is to be done elsewhere. Null for nobody.</summary>
+    /// <summary>
+    /// Called on the applying thread after <see cref="DefinitionsVersion"/> has increased, so it must be quick. May be
+    /// null.
+    /// </summary>
     Action? DefinitionsChanged
     {
         set { }
     }
 
     /// <summary>
-    /// Given the view from before an entry that drops history, by the thread that applies, before that entry shows. It
-    /// must dispose the view. Null for nobody.
+    /// Called on the applying thread for an entry that drops history, before the entry becomes visible. It receives a
+    /// view from before the entry, and must dispose it. May be null.
     /// </summary>
     Action<IHeldView>? DroppingHistory
     {
@@ -58,99 +63,117 @@ public interface IStateMachine : IDisposable
     /// <summary>Takes a consistent view of the rows as they are now.</summary>
     IRowReader Read();
 
-    /// <summary>Brings everything applied to disk; afterwards <see cref="Persisted"/> is at least what <see cref="Applied"/> was.</summary>
+    /// <summary>
+    /// Writes everything applied to disk; afterwards <see cref="Persisted"/> is at least what <see cref="Applied"/>
+    /// was.
+    /// </summary>
     void Flush();
 
     /// <summary>Whether nothing is left to be done by <see cref="Settle"/>.</summary>
     bool IsSettled => true;
 
     /// <summary>
-    /// Moves some of what a <see cref="Clearing"/> removed out of the rows' way, into history. Nothing that is read changes by it. Safe from any
-    /// thread but one at a time, beside all other calls; entries wait for a few milliseconds at most.
+    /// Moves some of the rows that a <see cref="Clearing"/> removed into the history. This does not change what readers
+    /// see. One thread at a time may call it, concurrently with all other methods; it delays entries by a few
+    /// milliseconds at most.
     /// </summary>
-    /// <param name="most">About so many rows at most.</param>
-    /// <param name="room">How many bytes of the disk it may take: without enough for all rows they stay where they are until history is dropped.</param>
+    /// <param name="most">The approximate maximum number of rows.</param>
+    /// <param name="room">
+    /// The disk space that it may use. If that is not enough for all rows, they stay in place until history is dropped.
+    /// </param>
     /// <param name="stop">Cancelled to end early.</param>
-    /// <returns>How many it went through; less than <paramref name="most"/>: there is nothing more to do now.</returns>
+    /// <returns>
+    /// The number of rows processed. Less than <paramref name="most"/> means that there is nothing more to do now.
+    /// </returns>
     long Settle(long most, long room, CancellationToken stop) => 0;
 
     /// <summary>
-    /// Rewrites files in which many rows were removed, so that lists do not step over these, and closes the files of
-    /// answers that were sent. From any thread but one at a time, beside all other calls.
+    /// Rewrites files with many deleted rows, so that scans need not skip them, and closes the files of responses that
+    /// were sent. One thread at a time may call it, concurrently with all other methods.
     /// </summary>
-    /// <param name="room">How many bytes of the disk it may take for a while.</param>
+    /// <param name="room">Returns the disk space that it may use temporarily.</param>
     /// <returns>Whether it rewrote files.</returns>
     bool Tidy(Func<long> room) => false;
 
     /// <summary>
-    /// Removes some of what no revision from <see cref="IRowReader.OldestRevision"/> on needs. Safe from any thread but one
-    /// at a time, beside all other calls; readers already open keep what they see.
+    /// Removes some of the history that no revision from <see cref="IRowReader.OldestRevision"/> on needs. One thread
+    /// at a time may call it, concurrently with all other methods. Open readers are not affected.
     /// </summary>
-    /// <param name="most">About so many versions and changes at most; a transaction is gone through whole.</param>
+    /// <param name="most">
+    /// The approximate maximum number of versions and changes. A transaction is always processed completely.
+    /// </param>
     /// <param name="stop">Cancelled to end early, between two transactions.</param>
-    /// <returns>How many were removed; less than <paramref name="most"/>: there is no more, or it was to end.</returns>
+    /// <returns>
+    /// The number removed. Less than <paramref name="most"/> means that nothing is left, or that the call was
+    /// cancelled.
+    /// </returns>
     long SweepHistory(long most, CancellationToken stop);
 
-    /// <summary>About how many bytes are in memory alone, and will take room on the disk before long.</summary>
+    /// <summary>The approximate number of bytes that are only in memory, and will soon need disk space.</summary>
     long Unwritten => 0;
 
     /// <summary>
-    /// How many bytes must be free beside everything else, for rewriting files: what is replaced goes only when the result is there.
+    /// The free disk space that rewriting files needs, because the old files are deleted only after the new ones are
+    /// written.
     /// </summary>
     long WorkingRoom => 0;
 
-    /// <summary>The memory that its files' indexes, filters and bounds take beside the cache. Not cheap.</summary>
+    /// <summary>
+    /// The memory that the indexes, filters and key bounds of the files use outside the cache. Expensive to compute.
+    /// </summary>
     long MemoryOfFiles => 0;
 
     /// <summary>The memory that the guards of all locks take. Safe from any thread.</summary>
     long MemoryOfGuards => 0;
 
-    /// <summary>What it has to say of itself to who measures. Safe from any thread.</summary>
+    /// <summary>The store's statistics, for metrics. Safe from any thread.</summary>
     StoreFigures Figures => StoreFigures.None;
 
     /// <summary>
-    /// Says how much room there is for what needs some for a while, as rewriting files does: it is put off while it does not
-    /// fit. Safe from any thread; to be said again as that changes.
+    /// Sets the disk space that temporary work, such as rewriting files, may use. Work that does not fit is postponed.
+    /// Call it again when the free space changes. Safe from any thread.
     /// </summary>
-    /// <param name="room">The bytes that may be taken; none at 0 or below.</param>
+    /// <param name="room">The available bytes; 0 or less for none.</param>
     void Limit(long room)
     {
     }
 
     /// <summary>
-    /// Gives back to the disk what was removed and still takes room there. Safe from any thread but one at a time, beside
-    /// all other calls but <see cref="Flush"/>, <see cref="Checkpoint"/> and <see cref="SwitchTo"/>, which wait for it.
-    /// Called when everything below the oldest revision is swept.
+    /// Reclaims the disk space of removed data. Called after everything below the oldest revision has been swept. One
+    /// thread at a time may call it, concurrently with other methods; <see cref="Flush"/>, <see cref="Checkpoint"/> and
+    /// <see cref="SwitchTo"/> wait for it.
     /// </summary>
-    /// <param name="free">How many bytes the disk has left, asked before each step that needs some.</param>
-    /// <param name="all">Whether anything that was removed is worth the work, as on a disk that is low, or only much of it. Then the versions go too
-    /// that the oldest revision itself superseded: they can be read as what was before its changes, and not otherwise.</param>
+    /// <param name="free">Returns the free disk space. Called before each step that needs space.</param>
+    /// <param name="all">
+    /// True to reclaim even small amounts, as on a low disk. This also removes the versions that the oldest revision
+    /// itself superseded, which are readable only as the previous values of its changes.
+    /// </param>
     /// <param name="stop">Cancelled to end early, between two steps.</param>
-    /// <returns>False when there was too little room for some of it.</returns>
+    /// <returns>False if some of the work was skipped for lack of free space.</returns>
     bool GiveBack(Func<long> free, bool all, CancellationToken stop) => true;
 
     /// <summary>
-    /// Makes a copy of everything applied so far. Safe from any thread, beside all other calls; copies are made one
-    /// after the other.
+    /// Creates a copy of everything applied so far. Safe from any thread, concurrently with all other methods;
+    /// checkpoints are created one at a time.
     /// </summary>
     /// <param name="folder">
-    /// Where: a folder that does not exist yet, in one that does. On the way there may be a folder with ".tmp" behind
-    /// its name, which a crash leaves over and whose contents are overwritten.
+    /// The new folder, whose parent must exist. The copy may be prepared in a folder of the same name with ".tmp"
+    /// appended; one that a crash left behind is overwritten.
     /// </param>
-    /// <returns>The position the copy stands at, which is at least what <see cref="Applied"/> was at the call.</returns>
-    /// <exception cref="Storage.StorageException">It could not be made; nothing is left of it.</exception>
+    /// <returns>The position of the copy, which is at least what <see cref="Applied"/> was at the call.</returns>
+    /// <exception cref="Storage.StorageException">The copy failed; nothing of it is left.</exception>
     AppliedPosition Checkpoint(string folder);
 
     /// <summary>
-    /// Goes on with a copy that another node's <see cref="Checkpoint"/> made: new readers see its rows, and readers
-    /// already open keep reading what they saw. Never called while <see cref="Apply"/> runs.
+    /// Switches to a copy from another node's <see cref="Checkpoint"/>. New readers see its rows, and open readers keep
+    /// their view. Never called while <see cref="Apply"/> runs.
     /// </summary>
     /// <param name="folder">
     /// The copy, which is the store from now on. The folder used before is left as it is.
     /// </param>
     /// <param name="left">
-    /// Called once, when the last reader of the folder used before is disposed, or before this returns when there is none:
-    /// nothing reads the folder or writes in it any more, and it may be removed.
+    /// Called once, when the previous folder is no longer in use and may be removed: when its last reader is disposed,
+    /// or before this method returns if it has no readers.
     /// </param>
     /// <exception cref="InvariantException">The copy is behind <see cref="Applied"/>; nothing was changed.</exception>
     /// <exception cref="Storage.StorageException">The copy can't be used; nothing was changed.</exception>

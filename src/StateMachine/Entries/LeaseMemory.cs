@@ -1,14 +1,15 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Estimates the memory that the end of a lease takes, without walking its rows for each put. It is one node's
-/// knowledge, and no replicated state. For any thread.
+/// Estimates the memory needed to end a lease, without scanning its rows for each put. This is a local cache, not
+/// replicated state. Thread-safe.
 /// </summary>
 public sealed class LeaseMemory
 {
     private const int MostLeases = 16_384;
 
-    // Puts through other nodes are seen only by a walk, so each node walks again after this part of the budget.
+    // Only a scan sees the puts made through other nodes, so each node scans again after it has added this fraction of
+    // the budget.
     private const int Walks = 16;
 
     private readonly Dictionary<long, (long Walked, long Added)> _known = [];
@@ -17,7 +18,7 @@ public sealed class LeaseMemory
     /// <param name="rows">The rows.</param>
     /// <param name="lease">The lease's id.</param>
     /// <param name="puts">The rows that are put on it.</param>
-    /// <param name="most">The budget. A sum above it is never an old one.</param>
+    /// <param name="most">The budget. A result above it always comes from a fresh scan.</param>
     /// <returns>The sum; it may be 0 when the lease has all these rows already.</returns>
     public long With(IRowReader rows, long lease, IEnumerable<(string Table, ReadOnlyMemory<byte> Key)> puts, long most)
     {
@@ -32,7 +33,7 @@ public sealed class LeaseMemory
             }
         }
 
-        // A full lease must still take new values for its rows.
+        // A lease that is at its limit must still accept new values for its existing rows.
         added = puts
             .Where(put => put.Key.IsEmpty || rows.Get(put.Table, put.Key.Span, rows.Position.Revision)?.Lease != lease)
             .Sum(static put => RemovalMemory.OfLeasedRow(put.Key.Length));

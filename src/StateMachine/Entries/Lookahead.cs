@@ -2,10 +2,13 @@ using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Tells the rows which of them are about to be written, so that they are searched for together. It decides nothing.</summary>
+/// <summary>
+/// Tells the store which rows are about to be written, so that it can look them up in one batch. This affects only
+/// speed.
+/// </summary>
 internal static class Lookahead
 {
-    /// <summary>Names the rows of an entry's single puts and deletes.</summary>
+    /// <summary>Announces the rows of an entry's single puts and deletes.</summary>
     public static void Expect(this IRowChanges rows, EntryReader entry)
     {
         while (entry.Header.Count > 1 && entry.NextOfOneRow(out var write))
@@ -14,7 +17,7 @@ internal static class Lookahead
         }
     }
 
-    /// <summary>Names the rows that a transaction puts when its conditions hold.</summary>
+    /// <summary>Announces the rows that a transaction puts when its conditions hold.</summary>
     public static void Expect(this IRowChanges rows, Transaction transaction)
     {
         Span<byte> table = stackalloc byte[FieldLimits.MaximumTableLength];

@@ -3,9 +3,9 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What all nodes remember beside the rows. A note makes no revision and is not in the state hash. Its transaction
-/// reads a row of a table that has none, so nodes of earlier versions apply it too. Only the offset of ids changes what
-/// later entries do, and so it needs a later format.
+/// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
+/// the state hash. A note is set by a transaction that reads a key of the empty table <c>$notes</c>, so older nodes can
+/// apply it too. Only the id offset affects later entries, and therefore needs a later entry format.
 /// </summary>
 public static class Notes
 {
@@ -15,18 +15,18 @@ public static class Notes
     private const string Table = "$notes";
     private const string KeyValue = "kv";
 
-    /// <summary>Notes that etcd's clients use this cluster.</summary>
+    /// <summary>The transaction that records that etcd clients use this cluster.</summary>
     public static Transaction NoteEtcdClients { get; } = Transaction.Of(
         new Operation.Get(Table, EtcdClients.ToArray()));
 
-    /// <summary>Forgets the write that the quota of <c>kv</c> refused last.</summary>
+    /// <summary>The transaction that forgets the last write which the quota of <c>kv</c> rejected.</summary>
     public static Transaction ForgetRefusal { get; } = Transaction.Of(new Operation.Get(Table, Refusal.ToArray()));
 
     internal static ReadOnlySpan<byte> EtcdClients => "etcd-clients"u8;
 
     internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
 
-    /// <summary>No caller can name a key with a NUL.</summary>
+    /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
     private static ReadOnlySpan<byte> SetIdOffset => "id-offset\0"u8;
 
     private static ReadOnlySpan<byte> Refusal => "refused-write"u8;
@@ -35,8 +35,8 @@ public static class Notes
     public static bool HasEtcdClients(IRowReader rows) => rows.Note(EtcdClients).Length > 0;
 
     /// <summary>
-    /// What is added to a revision to make a fence or a lease's id. It is 0 until a restore or a recovery, after which
-    /// revisions come a second time.
+    /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
+    /// after which revision numbers are used again.
     /// </summary>
     public static long IdOffsetOf(IRowReader rows) => ReadIdOffset(rows.Note(IdOffset));
 
@@ -48,7 +48,7 @@ public static class Notes
         return EntryCodec.EncodeTransactionOf(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
     }
 
-    /// <summary>Whether the quota of <c>kv</c> still has no room for the write that it refused last.</summary>
+    /// <summary>Whether the last write that the quota of <c>kv</c> rejected would still be rejected.</summary>
     public static bool IsOverQuota(IRowReader rows)
     {
         if (rows.Note(Refusal) is not { Length: 2 * sizeof(long) } note
@@ -65,7 +65,7 @@ public static class Notes
         return quotas.Find(KeyValue)?.Refuse(KeyValue, rows.SizeOf(KeyValue), change) is not null;
     }
 
-    /// <summary>Writes the note that a transaction stands for, if it stands for one.</summary>
+    /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
     internal static void Follow(IRowChanges rows, Transaction transaction)
     {
         if (transaction.Then is not [Operation.Get { Table: Table, Key: var name }])
@@ -90,7 +90,7 @@ public static class Notes
     internal static long ReadIdOffset(ReadOnlySpan<byte> note) =>
         note.Length == sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
 
-    /// <summary>A quota refused a change.</summary>
+    /// <summary>Records a change that the quota of <c>kv</c> rejected.</summary>
     internal static void Refused(IRowChanges rows, string table, TableSize change)
     {
         if (table == KeyValue)

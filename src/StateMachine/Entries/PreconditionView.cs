@@ -13,7 +13,7 @@ public readonly ref struct PreconditionView
         _revisions = revisions;
     }
 
-    /// <summary>What is asked.</summary>
+    /// <summary>The kind of precondition.</summary>
     public PreconditionKind Kind { get; }
 
     internal bool IsValid
@@ -43,7 +43,7 @@ public readonly ref struct PreconditionView
         _ => throw new InvariantException($"unknown precondition {Kind}"),
     };
 
-    /// <summary>Copies it into a precondition of its own.</summary>
+    /// <summary>Copies the view into a <see cref="Precondition"/> that outlives the entry.</summary>
     public Precondition ToPrecondition()
     {
         var revisions = new long[_revisions.Length / 8];

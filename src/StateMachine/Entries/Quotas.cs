@@ -5,35 +5,51 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine;
 
 /// <summary>How much a table may hold.</summary>
-/// <param name="Rows">The most rows; null for any number.</param>
-/// <param name="Bytes">The most bytes of keys and values; null for any.</param>
+/// <param name="Rows">The maximum number of rows; null for no limit.</param>
+/// <param name="Bytes">The maximum bytes of keys and values; null for no limit.</param>
 internal readonly record struct Quota(long? Rows, long? Bytes)
 {
-    /// <summary>Whether the table has no leader: its rows are not in this history, and none may come into it.</summary>
+    /// <summary>
+    /// Whether the table has no leader. Its rows are not stored through the log, so all inserts are rejected here.
+    /// </summary>
     public bool IsLeaderless { get; init; }
 
-    /// <summary>What a change fails for that is too much.</summary>
+    /// <summary>The kind of failure for a rejected change.</summary>
     public FailureKind Failure => IsLeaderless ? FailureKind.Leaderless : FailureKind.QuotaExceeded;
 
-    /// <summary>Why a change is too much; null when it is not. What makes a table smaller never is, however large it stays.</summary>
+    /// <summary>
+    /// Returns why a change exceeds the quota, or null. A change that shrinks a table is always accepted, even if the
+    /// table stays over its quota.
+    /// </summary>
     /// <param name="table">The table's name.</param>
-    /// <param name="before">What it holds.</param>
-    /// <param name="change">By how much that would change.</param>
+    /// <param name="before">The table's current size.</param>
+    /// <param name="change">The change in size.</param>
     public string? Refuse(string table, TableSize before, TableSize change)
     {
         var after = before + change;
-        return IsLeaderless && change.Rows > 0
-            ? $"table '{table}' has no leader, and its rows are read and written one by one: /v1/tables/{table}/rows/KEY; nothing changed"
-            : change.Rows > 0 && Rows is { } rows && after.Rows > rows ? Say("rows", "maxRows", rows, before.Rows, after.Rows)
-            : change.Bytes > 0 && Bytes is { } bytes && after.Bytes > bytes ? Say("bytes of keys and values", "maxBytes", bytes, before.Bytes, after.Bytes)
-            : null;
+        if (IsLeaderless && change.Rows > 0)
+        {
+            return $"table '{table}' has no leader, and its rows are read and written one by one: /v1/tables/{table}/rows/KEY; nothing changed";
+        }
+
+        if (change.Rows > 0 && Rows is { } rows && after.Rows > rows)
+        {
+            return Say("rows", "maxRows", rows, before.Rows, after.Rows);
+        }
+
+        if (change.Bytes > 0 && Bytes is { } bytes && after.Bytes > bytes)
+        {
+            return Say("bytes of keys and values", "maxBytes", bytes, before.Bytes, after.Bytes);
+        }
+
+        return null;
 
         string Say(string what, string name, long most, long now, long then) => string.Create(
             NumberFormatInfo.InvariantInfo, $"table '{table}' may hold {most} {what} ({name}), and holds {now}: this would make it {then}");
     }
 }
 
-/// <summary>The quotas of all tables that have one, as their definitions say: rows of <c>$tables</c>.</summary>
+/// <summary>An in-memory cache of the quotas in the table definitions, which are the rows of <c>$tables</c>.</summary>
 internal sealed class Quotas
 {
     private readonly Dictionary<string, Quota> _of = new(StringComparer.Ordinal);
@@ -41,15 +57,15 @@ internal sealed class Quotas
     /// <summary>Whether any table has one.</summary>
     public bool Any => _of.Count > 0;
 
-    /// <summary>How often the definition of a table without a leader was seen to be written or removed; 0 while there was none.</summary>
+    /// <summary>Counts the writes and deletes of definitions of tables without a leader.</summary>
     public long LeaderlessChanges { get; private set; }
 
-    /// <summary>A table's; null when it has none.</summary>
+    /// <summary>Returns a table's quota; null if it has none.</summary>
     public Quota? Find(string table) => _of.TryGetValue(table, out var quota) ? quota : null;
 
     /// <summary>Whether a put leaves its table within its quota.</summary>
-    /// <param name="rows">The rows, of which the put's was found last.</param>
-    /// <param name="held">Where that stands.</param>
+    /// <param name="rows">The rows. The put's row must be the one that was last looked up.</param>
+    /// <param name="held">The current metadata of that row.</param>
     /// <param name="put">The put.</param>
     public bool Fits(IRowChanges rows, in RowMetadata held, in TransactionView put)
     {
@@ -59,7 +75,7 @@ internal sealed class Quotas
             : new TableSize(1, put.Key.Length + put.Value.Length)) is null;
     }
 
-    /// <summary>A table's definition was written, or removed.</summary>
+    /// <summary>Updates the cache after a table's definition was written or removed.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="definition">The definition; empty for none.</param>
     public void Follow(string table, ReadOnlySpan<byte> definition)

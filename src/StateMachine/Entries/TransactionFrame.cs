@@ -3,18 +3,18 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What stands around a transaction: looked at before it, in this order.
+/// The idempotency key and the fences that wrap a transaction. They are checked in this order, before it runs.
 /// <code>
 /// frame = flags:u8 (1 a key follows), [key length:u16, key, request hash:16 bytes (big-endian), kept for in ms:i64, kept at most:u32],
 ///         count:u8, (lock name length:u16, lock name, fence:i64) × count
 /// </code>
-/// The framed transaction follows, its kind first, without a length of its own.
+/// The wrapped transaction follows, starting with its kind and without a length prefix.
 /// </summary>
-/// <param name="Key">The name under which the outcome is kept; null for none.</param>
+/// <param name="Key">The idempotency key under which the outcome is stored; null for none.</param>
 /// <param name="Fences">The locks that the writer holds.</param>
 public sealed record TransactionFrame(IdempotencyOptions? Key, ImmutableArray<Fence> Fences)
 {
-    /// <summary>The most fences.</summary>
+    /// <summary>The maximum number of fences.</summary>
     public const int MaximumFences = byte.MaxValue;
 
     internal static void Write(ByteWriter writer, IdempotencyOptions? key, ReadOnlySpan<Fence> fences)

@@ -40,16 +40,16 @@ public readonly ref struct TransactionView
         Frame = frame;
     }
 
-    /// <summary>What it is, within its frame if it has one.</summary>
+    /// <summary>The kind of transaction, ignoring any frame.</summary>
     public CommandKind Kind { get; }
 
-    /// <summary>What stands around it; null for nothing.</summary>
+    /// <summary>The idempotency key and fences; null if there are none.</summary>
     public TransactionFrame? Frame { get; }
 
-    /// <summary>Its operations, of its own; null when it is a single command.</summary>
+    /// <summary>The decoded transaction, which outlives the entry; null for other kinds.</summary>
     public Transaction? Transaction { get; }
 
-    /// <summary>What it removes together, and with what besides; null when it is another kind.</summary>
+    /// <summary>The decoded clearing; null for other kinds.</summary>
     public Clearing? Clearing { get; }
 
     /// <summary>The table's name of a command: 1 to 128 bytes of UTF-8.</summary>
@@ -73,7 +73,7 @@ public readonly ref struct TransactionView
     /// <summary>The first key after a range; empty for no bound.</summary>
     public ReadOnlySpan<byte> End => _tail;
 
-    /// <summary>Copies a single command into one of its own.</summary>
+    /// <summary>Copies a single command into a <see cref="Command"/> that outlives the entry.</summary>
     public Command ToCommand()
     {
         var table = Encoding.UTF8.GetString(Table);

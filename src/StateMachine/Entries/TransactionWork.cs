@@ -4,9 +4,9 @@ using System.Text;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Estimates how long every node will work when it applies some transactions, before they are proposed. The unit is one
-/// short row of a walk, about a microsecond; a long row counts by its length, and a tombstone as a short
-/// one. Both branches count.
+/// Estimates, before transactions are proposed, how long each node will need to apply them. The unit is scanning one
+/// short row, about a microsecond. A long row counts by its length, and a tombstone as a short row. Both branches
+/// count.
 /// </summary>
 /// <param name="rows">The rows as they are now.</param>
 public sealed class TransactionWork(IRowReader rows)
@@ -14,7 +14,7 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>The limit of <see cref="Limited"/> for one request.</summary>
     public const long Maximum = 1_000_000;
 
-    /// <summary>A removal of so many rows has a turn to itself, so counting further would change nothing.</summary>
+    /// <summary>A removal of this many rows already runs alone, so counting further would change nothing.</summary>
     private const int MostOfRemoval = 1 << 17;
 
     private const int RowsPerStep = 1024;
@@ -30,27 +30,34 @@ public sealed class TransactionWork(IRowReader rows)
     public long Total { get; private set; }
 
     /// <summary>
-    /// The work that a short request can multiply. It lacks the first visit of each row that is named, and the first
-    /// removal of each range, which other limits bound, and the tombstones of one walk, which no caller can avoid.
+    /// The part of the work that a short request can multiply. It excludes the first visit of each named row and the
+    /// first removal of each range, which other limits bound, and the tombstones of one scan, which no caller can
+    /// avoid.
     /// </summary>
     public long Limited { get; private set; }
 
-    /// <summary>The length of the rows that are changed in part. Every node stores each of them whole again.</summary>
+    /// <summary>
+    /// The total length of the rows that are partly changed. Every node stores each of them again in full.
+    /// </summary>
     public long RewrittenBytes => _visited.Values.Where(static row => row.IsChanged).Sum(static row => row.Length ?? 0);
 
-    /// <summary>The length of the rows that are named and read. Every node reads each of them whole.</summary>
+    /// <summary>The total length of the named rows that are read. Every node reads each of them in full.</summary>
     public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length ?? 0);
 
-    /// <summary>Whether a transaction walks a range, so that only the newest rows tell its work.</summary>
+    /// <summary>
+    /// Whether a transaction scans a range, so that its work can be estimated only from the newest rows.
+    /// </summary>
     public static bool WalksRanges(Transaction transaction) =>
         WalksRanges(transaction.If, transaction.Then, transaction.Else);
 
-    /// <summary>Whether some transactions could take long, with some rows. This reads none.</summary>
+    /// <summary>Whether the transactions could be slow for some content of the store. Reads no rows.</summary>
     /// <remarks>A single visit of a long row counts, because many requests share an entry.</remarks>
     public static bool MayTakeLong(IReadOnlyList<Transaction> transactions) =>
         transactions.Any(static one => !one.If.IsEmpty || one.Then.Any(ReadsRows) || one.Else.Any(ReadsRows));
 
-    /// <summary>Counts a transaction, a row in each step. The caller stops when it has seen enough.</summary>
+    /// <summary>
+    /// Counts a transaction lazily, one row per step of the enumeration, so that the caller can stop early.
+    /// </summary>
     public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
 
     private static bool WalksRanges(
@@ -115,7 +122,9 @@ public sealed class TransactionWork(IRowReader rows)
         return [true];
     }
 
-    /// <summary>The limit of a result bounds how often a transaction gets a long row.</summary>
+    /// <summary>
+    /// Counts a get. It adds no work, because the size limit of results bounds how often a transaction gets a long row.
+    /// </summary>
     private IEnumerable<bool> Read(string table, ReadOnlyMemory<byte> key)
     {
         _ = Measure(table, key);
@@ -132,7 +141,7 @@ public sealed class TransactionWork(IRowReader rows)
 
     private IEnumerable<bool> Read(Operation.Range range)
     {
-        // A read passes over the rows that its transaction has removed, whatever its limit is.
+        // A read must skip the rows that its transaction has removed, whatever its limit is.
         var keys = new KeyRange(range.Start, range.End);
         var hasLimit = !IsDeletedBefore(range.Table, keys);
         yield return true;
@@ -184,7 +193,7 @@ public sealed class TransactionWork(IRowReader rows)
     private bool IsDeletedBefore(string table, KeyRange keys) => _deletes.Exists(earlier =>
         earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End));
 
-    /// <summary>Counts a whole range. It walks each range once, however often that is named.</summary>
+    /// <summary>Counts a whole range. Each range is scanned once, however often it is named.</summary>
     private IEnumerable<bool> WalkAll(string table, KeyRange keys)
     {
         var name = (table, TextOf(keys.Start), TextOf(keys.End));
@@ -217,7 +226,7 @@ public sealed class TransactionWork(IRowReader rows)
         var tombstones = 0L;
         while (true)
         {
-            // The caller may change its thread between two steps.
+            // The caller may switch threads between two steps, so tombstones are measured for each step.
             var before = rows.PassedTombstones;
             var stands = walk.MoveNext();
             var passed = rows.PassedTombstones - before;
@@ -245,7 +254,10 @@ public sealed class TransactionWork(IRowReader rows)
         return row;
     }
 
-    /// <summary>Counts the tombstones of a step, after the earlier ones of the same walk.</summary>
+    /// <summary>
+    /// Counts the tombstones skipped in one step, given those skipped earlier in the same scan. Only the scan with the
+    /// most tombstones is exempt from <see cref="Limited"/>.
+    /// </summary>
     private void CountTombstones(long passed, long earlier)
     {
         var free = Math.Max(0, earlier + passed - _mostTombstones);

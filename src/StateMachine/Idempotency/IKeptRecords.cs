@@ -1,32 +1,35 @@
 namespace RaftCluster.StateMachine.Idempotency;
 
-/// <summary>Records kept under keys, with those of the entry that is being applied. For one thread.</summary>
+/// <summary>
+/// The storage of outcome records by idempotency key, including those of the entry that is being applied. Not
+/// thread-safe.
+/// </summary>
 internal interface IKeptRecords
 {
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of records.</summary>
     long Count { get; }
 
-    /// <summary>How long they are together.</summary>
+    /// <summary>The total length of the records.</summary>
     long Bytes { get; }
 
     /// <summary>The record under a key; null when there is none.</summary>
     byte[]? Find(byte[] key);
 
-    /// <summary>Keeps a record under a key that has none.</summary>
+    /// <summary>Stores a record under an unused key.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="time">When, in microseconds since 1970 (UTC); not before any other.</param>
+    /// <param name="time">The time in microseconds since 1970 (UTC); not earlier than that of any other record.</param>
     /// <param name="record">The record.</param>
     void Keep(byte[] key, long time, byte[] record);
 
     /// <summary>Forgets a record.</summary>
     void Forget(in KeptRecord record);
 
-    /// <summary>The record that was kept first, of those of the same time the one with the least key; null for none.</summary>
+    /// <summary>The oldest record, with ties broken by the lowest key; null if there is none.</summary>
     KeptRecord? Oldest();
 }
 
-/// <summary>A record that is kept.</summary>
-/// <param name="Time">Since when, in microseconds since 1970 (UTC).</param>
+/// <summary>Identifies a stored outcome record.</summary>
+/// <param name="Time">When it was stored, in microseconds since 1970 (UTC).</param>
 /// <param name="Key">Its key.</param>
 /// <param name="Length">Its length.</param>
 internal readonly record struct KeptRecord(long Time, byte[] Key, int Length);

@@ -1,13 +1,14 @@
 namespace RaftCluster.StateMachine.Idempotency;
 
-/// <summary>Reads kept outcomes without an entry.</summary>
+/// <summary>Looks up stored outcomes in a read view, without proposing an entry.</summary>
 public static class KeptLookup
 {
     /// <summary>
-    /// The outcome that is kept under an idempotency key, and the hash of its request; null when none is.
+    /// Returns the outcome stored under an idempotency key, and the hash of its request; null if there is none or it
+    /// has expired.
     /// </summary>
     /// <param name="rows">A read view.</param>
-    /// <param name="terms">The key, and for how long outcomes count.</param>
+    /// <param name="terms">The key and the retention time.</param>
     public static (Hash128 RequestHash, Outcome Outcome)? FindKept(this IRowReader rows, IdempotencyOptions terms) =>
         rows.KeptUnder(terms.Key) is { } record
         && KeptOutcome.Read(record) is var kept

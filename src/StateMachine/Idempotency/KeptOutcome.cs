@@ -1,12 +1,12 @@
 namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
-/// An outcome that is kept under an idempotency key:
+/// An outcome that is stored under an idempotency key:
 /// <code>record = format:u8 (1), time:i64 (little-endian), request hash:16 bytes (big-endian), outcome (see <see cref="OutcomeCodec"/>)</code>
 /// </summary>
 /// <param name="Time">The time of its entry, in microseconds since 1970 (UTC).</param>
-/// <param name="RequestHash">The hash of the request that it came of.</param>
-/// <param name="Outcome">What came of it.</param>
+/// <param name="RequestHash">The hash of the request.</param>
+/// <param name="Outcome">The request's outcome.</param>
 internal sealed record KeptOutcome(long Time, Hash128 RequestHash, Outcome Outcome)
 {
     public const byte Format = 1;

@@ -3,15 +3,18 @@ using System.Text;
 namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
-/// Keeps what came of requests under their idempotency keys, and forgets the oldest: by the log's time, by their number,
-/// and by their length, a few with each entry that keeps one. For one thread.
+/// Stores the outcomes of requests under their idempotency keys, so that a retry gets the first outcome. Each entry
+/// that stores an outcome also evicts a few of the oldest, if they exceed the limits on age (by the log's time), number
+/// or total size. Not thread-safe.
 /// </summary>
 internal sealed class KeptOutcomes(IKeptRecords records)
 {
-    /// <summary>The most bytes kept together, whatever the terms say: replies may be long.</summary>
+    /// <summary>The limit on the total size, whatever the options say, because responses can be long.</summary>
     public const long MaximumBytes = 256 << 20;
 
-    /// <summary>An entry forgets at most this many, and <see cref="ForgottenForEach"/> more for each that it keeps.</summary>
+    /// <summary>
+    /// An entry evicts at most this many outcomes, plus <see cref="ForgottenForEach"/> for each that it stores.
+    /// </summary>
     public const int ForgottenAnyway = 16;
 
     /// <inheritdoc cref="ForgottenAnyway"/>
@@ -20,7 +23,7 @@ internal sealed class KeptOutcomes(IKeptRecords records)
     private IdempotencyOptions? _last;
     private int _kept;
 
-    // What was looked for last and is not there: when its outcome is kept, it need not be looked for again.
+    // The last key that was looked up and not found. Storing its outcome needs no second lookup.
     private (string? Name, byte[] Key) _missing = (null, []);
 
     /// <summary>Begins an entry.</summary>
@@ -31,13 +34,15 @@ internal sealed class KeptOutcomes(IKeptRecords records)
         _missing = (null, []);
     }
 
-    /// <summary>What came of a request before; null when it is not known (any more).</summary>
-    /// <param name="terms">The request's key, and how long outcomes are kept: a longer time ago counts as never.</param>
+    /// <summary>Returns the stored outcome of a request; null if there is none or it has expired.</summary>
+    /// <param name="terms">The request's key and the retention time.</param>
     /// <param name="now">The entry's time, in microseconds since 1970 (UTC).</param>
     public KeptOutcome? Find(IdempotencyOptions terms, long now) =>
         Read(terms) is { } kept && !IsOver(kept.Time, terms, now) ? kept : null;
 
-    /// <summary>Keeps what came of a request that is not known.</summary>
+    /// <summary>
+    /// Stores the outcome of a request that <see cref="Find"/> did not find, replacing an expired one.
+    /// </summary>
     public void Keep(IdempotencyOptions terms, long now, Outcome outcome)
     {
         var key = _missing.Key;
@@ -57,7 +62,9 @@ internal sealed class KeptOutcomes(IKeptRecords records)
         _kept++;
     }
 
-    /// <summary>Ends an entry: forgets what its last terms don't keep any longer, the oldest first.</summary>
+    /// <summary>
+    /// Ends an entry. Evicts, oldest first, the outcomes that exceed the limits of the last request stored.
+    /// </summary>
     public void Complete(long now)
     {
         if (_last is not { } terms)
@@ -76,7 +83,7 @@ internal sealed class KeptOutcomes(IKeptRecords records)
         }
     }
 
-    // Divided, for a time in microseconds might be too long a number.
+    // Divide the age instead of multiplying the limit, which could overflow in microseconds.
 #if CHAOS
     private static bool IsOver(long since, IdempotencyOptions terms, long now) =>
         (now - since) / 1000 > (Mutant.Is(Mutant.ForgetKeys) ? 2_000 : terms.KeepForMs);

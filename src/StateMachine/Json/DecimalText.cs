@@ -5,15 +5,15 @@ using System.Text;
 namespace RaftCluster.StateMachine.Json;
 
 /// <summary>
-/// A number as JSON writes it, taken by its digits: nothing is rounded. Compared at any length; added within
-/// <see cref="MaximumDigits"/>.
+/// An exact decimal number, parsed from JSON text without rounding. Numbers of any length can be compared; addition is
+/// limited to <see cref="MaximumDigits"/>.
 /// </summary>
 internal readonly struct DecimalText
 {
-    /// <summary>The most digits before and after the point of what is added and of the sum.</summary>
+    /// <summary>The maximum number of digits on each side of the point, for both operands and the sum.</summary>
     public const int MaximumDigits = 1000;
 
-    // An exponent beyond this counts as this: no text has so many digits that they could make up for it.
+    // Larger exponents are clamped to this value. No text has enough digits to make up the difference.
     private const long FarthestExponent = 1_000_000_000_000_000_000;
 
     private readonly bool _negative;
@@ -31,14 +31,14 @@ internal readonly struct DecimalText
 
     public static DecimalText Zero => new(false, [], 0, 0);
 
-    // All digits together are a whole number that is this many places too large.
+    // The value is the digits, read as an integer, divided by 10^Scale.
     private long Scale => _fraction - _exponent;
 
-    // The number lies between a tenth of ten to this power, and ten to this power.
+    // The absolute value is at least 10^(Magnitude - 1) and less than 10^Magnitude.
     private long Magnitude => _digits.Length - Scale;
 
-    /// <summary>Reads a number, which is all of the text.</summary>
-    /// <returns>False for a text that is no number in JSON.</returns>
+    /// <summary>Parses the whole text as a number.</summary>
+    /// <returns>False if the text is not a JSON number.</returns>
     public static bool TryParse(ReadOnlySpan<byte> text, out DecimalText number)
     {
         number = Zero;
@@ -85,7 +85,7 @@ internal readonly struct DecimalText
         return Math.Sign(order) * sign;
     }
 
-    /// <summary>A text that equal numbers share, and no others.</summary>
+    /// <summary>A canonical text, which is the same exactly for equal numbers.</summary>
     public string Identity() => _digits.Length == 0 ? "0" : string.Create(
         NumberFormatInfo.InvariantInfo,
         $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}");
@@ -93,8 +93,8 @@ internal readonly struct DecimalText
     /// <summary>Adds, keeping the longer fraction.</summary>
     /// <param name="other">What is added.</param>
     /// <param name="sum">The sum, without an exponent.</param>
-    /// <param name="mostWhole">The most digits before the point.</param>
-    /// <returns>False when one of the three is beyond the limit.</returns>
+    /// <param name="mostWhole">The maximum number of digits before the point.</param>
+    /// <returns>False if an operand or the sum exceeds the limit.</returns>
     public bool TryAdd(in DecimalText other, out byte[] sum, int mostWhole = MaximumDigits)
     {
         sum = [];
@@ -163,7 +163,9 @@ internal readonly struct DecimalText
 
     private bool IsWithin(int mostWhole) => Magnitude <= mostWhole && Scale <= MaximumDigits;
 
-    /// <summary>The number times ten to the power of a scale, which is not below its own.</summary>
+    /// <summary>
+    /// The number times 10^scale. The scale must be at least <see cref="Scale"/>, so that the result is an integer.
+    /// </summary>
     private BigInteger Whole(int scale)
     {
         if (_digits.Length == 0)

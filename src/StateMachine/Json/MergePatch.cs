@@ -5,12 +5,12 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Json;
 
 /// <summary>
-/// Merges one JSON object into another (RFC 7396). What the patch does not name keeps its bytes, numbers their digits; of
-/// members with the same name the last one counts.
+/// Merges one JSON object into another (RFC 7396). Members that the patch does not name keep their exact bytes, and
+/// numbers keep their digits. Of duplicate members, the last one wins.
 /// </summary>
 public static class MergePatch
 {
-    /// <summary>Merges.</summary>
+    /// <summary>Applies a patch and returns the merged JSON.</summary>
     /// <param name="target">What is patched; anything but an object counts as an empty one.</param>
     /// <param name="patch">The patch, an object.</param>
     /// <param name="keepNulls">Whether a null among the patch's own members is written instead of removing.</param>
@@ -97,7 +97,7 @@ public static class MergePatch
         }
     }
 
-    /// <param name="Property">Where its name, as it is written, stands.</param>
+    /// <param name="Property">The property whose raw name is written to the result.</param>
     /// <param name="Target">Its value in the target; undefined when it has none.</param>
     /// <param name="Patch">Its value in the patch; undefined when it has none.</param>
     private readonly record struct Member(JsonProperty Property, JsonElement Target, JsonElement Patch);

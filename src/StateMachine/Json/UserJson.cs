@@ -5,13 +5,15 @@ using System.Text.Unicode;
 
 namespace RaftCluster.StateMachine.Json;
 
-/// <summary>Reads bytes that a user says are JSON.</summary>
+/// <summary>Parses JSON from users, which may be invalid, and writes JSON strings with stable bytes.</summary>
 internal static class UserJson
 {
-    /// <summary>How deep arrays and objects may lie in each other.</summary>
+    /// <summary>The maximum nesting depth of arrays and objects.</summary>
     public const int MaximumDepth = 64;
 
-    /// <summary>Reads a value; null for what is no JSON, or whose strings are no text: no later step can fail on it.</summary>
+    /// <summary>
+    /// Parses a value. Returns null for invalid JSON or invalid Unicode, so that no later step can fail on it.
+    /// </summary>
     public static JsonDocument? TryParse(ReadOnlyMemory<byte> json)
     {
         if (!Utf8.IsValid(json.Span))
@@ -38,7 +40,7 @@ internal static class UserJson
         }
     }
 
-    /// <summary>A string in quotes, escaped only where it must be, and so for ever with the same bytes.</summary>
+    /// <summary>Writes a quoted string with minimal escaping. Its bytes are the same in every version.</summary>
     public static void WriteString(IBufferWriter<byte> target, string text)
     {
         var quoted = new StringBuilder("\"", text.Length + 2);
@@ -61,7 +63,7 @@ internal static class UserJson
         target.Write(Encoding.UTF8.GetBytes(quoted.Append('"').ToString()));
     }
 
-    // \uD800 to \uDBFF is the first half of a letter, and \uDC00 to \uDFFF the second.
+    // Checks that escaped surrogates come in pairs: \uD800 to \uDBFF, followed by \uDC00 to \uDFFF.
     private static bool IsPaired(ReadOnlySpan<byte> escaped)
     {
         var awaitsSecond = false;

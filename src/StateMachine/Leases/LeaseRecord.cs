@@ -6,28 +6,28 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Leases;
 
 /// <summary>
-/// A lease as its row in <see cref="SystemTables.Leases"/> says it, always with the same bytes:
+/// A lease, as stored in its row of <see cref="SystemTables.Leases"/>. The same lease always gives the same bytes:
 /// <code>{"ttl":10000,"implicit":false,"created":1700000000000000,"owner":"…","on":["kv/app/"]}</code>
 /// The owner and the limits are left out when there are none, and <c>large</c> when it is not true. The row's key is the id in decimal.
 /// </summary>
 /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds.</param>
-/// <param name="Implicit">It was made by a put, and ends with its last row.</param>
-/// <param name="Created">When it was made, in microseconds since 1970 (UTC).</param>
-/// <param name="Owner">Who asked for it, for people to read; null when nobody said.</param>
+/// <param name="Implicit">Whether a put created it. Such a lease ends with its last row.</param>
+/// <param name="Created">When it was created, in microseconds since 1970 (UTC).</param>
+/// <param name="Owner">A label for people that names the requester; null if none was given.</param>
 public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string? Owner = null)
 {
     /// <summary>The longest owner, of a lease or a lock, in bytes of UTF-8.</summary>
     public const int MaximumOwnerLength = 256;
 
     /// <summary>
-    /// How many rows a lease may have: all of them go in one revision, so this bounds what a node applies, and a reader of the
-    /// feed is sent, at once.
+    /// The maximum number of rows on a lease. They are all removed in one revision, so this bounds what a node applies,
+    /// and what the change feed sends, at once.
     /// </summary>
     public const int MaximumRows = 10_000;
 
     /// <summary>
-    /// How many rows a lease may have that is made for more, as those of etcd's clients are: as many as a node can remove at once
-    /// without its leadership being lost over it.
+    /// The maximum number of rows on a large lease, such as those of etcd clients. A node can remove this many at once
+    /// without losing its leadership.
     /// </summary>
     public const int MaximumRowsOfLarge = 100_000;
 
@@ -35,21 +35,21 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     public bool IsLarge { get; init; }
 
     /// <summary>
-    /// Names the lease of a put at all sites, each of which has its own id for it. It is 0 until the lease has been
-    /// renewed in the log, unless it came from another site.
+    /// Identifies an implicit lease across sites, each of which has its own local id for it. It is 0 until the lease
+    /// has been renewed in the log, unless it came from another site.
     /// </summary>
     public long SharedId { get; init; }
 
     /// <summary>How many rows it may have.</summary>
     public int MostRows => IsLarge ? MaximumRowsOfLarge : MaximumRows;
 
-    /// <summary>The rows that its maker is limited to, as tokens have them; empty for all.</summary>
+    /// <summary>The scopes that its creator's token is limited to; empty for no limit.</summary>
     public ImmutableArray<string> On { get; init; } = [];
 
-    /// <summary>A lease's key among the rows.</summary>
+    /// <summary>The key of a lease's row.</summary>
     public static byte[] KeyOf(long id) => Encoding.ASCII.GetBytes(id.ToString(NumberFormatInfo.InvariantInfo));
 
-    /// <summary>The lease that a key means.</summary>
+    /// <summary>The lease id in a row's key.</summary>
     public static long IdOf(ReadOnlySpan<byte> key)
     {
         Invariant.Holds(
@@ -57,12 +57,12 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         return id;
     }
 
-    /// <summary>All leases of a view, each with the revision that made it.</summary>
+    /// <summary>All leases of a view, each with the revision that created it.</summary>
     public static IEnumerable<(long Id, long Created, LeaseRecord Lease)> All(IRowReader view) =>
         view.Range(SystemTables.Leases, KeyRange.All, view.Position.Revision)
             .Select(row => (IdOf(row.Key.Span), row.Created, Read(row.Value.Span)));
 
-    /// <summary>For how long each of them holds without a keep-alive.</summary>
+    /// <summary>The TTLs of all leases of a view.</summary>
     public static List<(long Id, long Created, TimeSpan Term)> Lengths(IRowReader view) =>
         [.. All(view).Select(static lease => (lease.Id, lease.Created, TimeSpan.FromMilliseconds(lease.Lease.TtlMs)))];
 
@@ -118,7 +118,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         return new LeaseRecord(ttl, isImplicit, created, owner) { On = on, IsLarge = isLarge, SharedId = sharedId };
     }
 
-    /// <summary>Its row's value.</summary>
+    /// <summary>Encodes the value of the lease's row.</summary>
     public byte[] ToJson()
     {
         var json = new RowJson();

@@ -2,13 +2,13 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.StateMachine.Leases;
 
-/// <summary>How leases begin and end, for all operations that make or end one.</summary>
+/// <summary>Creates and ends leases, for all operations that do so.</summary>
 internal static class LeaseRules
 {
-    // Odd, so that adding it again and again comes to every number.
+    // Odd, so that repeated addition reaches every number.
     private const long Step = 0x1E37_79B9_7F4A_7C15;
 
-    /// <summary>Makes a lease whose id nobody chose.</summary>
+    /// <summary>Creates a lease with a generated id.</summary>
     /// <returns>Its id.</returns>
     public static long Make(ITransactionRows rows, long ttlMs, string? owner, bool isImplicit = false)
     {
@@ -17,7 +17,10 @@ internal static class LeaseRules
         return id;
     }
 
-    /// <summary>The transaction's new id, or the first number behind it in a fixed order that no client has chosen for a lease.</summary>
+    /// <summary>
+    /// Finds an unused lease id. It starts at the transaction's new id, and probes in a fixed order if a client has
+    /// already chosen that one.
+    /// </summary>
     public static long FreeId(ITransactionRows rows)
     {
         var id = rows.NewId;
@@ -33,7 +36,10 @@ internal static class LeaseRules
     public static void Make(ITransactionRows rows, long id, LeaseRecord lease) =>
         rows.Put(SystemTables.Leases, LeaseRecord.KeyOf(id), SystemTables.ContentType, lease.ToJson());
 
-    /// <summary>Ends leases. A lock passes on only when all of them are gone: never to one that ends here too.</summary>
+    /// <summary>
+    /// Ends leases and deletes their rows. Locks pass to their next waiters only afterwards, so that none goes to a
+    /// lease that also ends here.
+    /// </summary>
     public static (long Leases, long Rows) End(ITransactionRows rows, ReadOnlySpan<long> ids)
     {
         var ended = new HashSet<long>();
@@ -65,11 +71,11 @@ internal static class LeaseRules
                 }
             }
 
-            // An implicit one went with its last row.
+            // An implicit lease was already deleted with its last row.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
         }
 
-        // Once for each lock, however many wait for it, and in the order in which they were found: the state hash has it.
+        // Update each lock once, in the order found, because the state hash depends on the order.
         foreach (var name in locks)
         {
             LockRules.LoseLeases(rows, name, ended);

@@ -6,13 +6,13 @@ using System.Text;
 namespace RaftCluster.StateMachine.Locks;
 
 /// <summary>
-/// Which keys only the holder of a lock may write: what the rows of <see cref="SystemTables.Locks"/> say, kept beside them
-/// so that a write without a guard looks nothing up, and one with guards looks up as many prefixes as there are lengths.
-/// For the thread that applies.
+/// An in-memory index of the guards in <see cref="SystemTables.Locks"/>. A guard is a key prefix that only its lock's
+/// holder may write. A write to a table without guards needs no prefix lookup; otherwise it needs one for each distinct
+/// prefix length. Only the applying thread uses the index.
 /// </summary>
 internal sealed class Guards
 {
-    /// <summary>The objects around one guard.</summary>
+    /// <summary>The memory overhead of one guard.</summary>
     private const int BytesOfGuard = 320;
 
     private readonly Dictionary<string, ImmutableArray<Guard>> _locks = [];
@@ -28,7 +28,10 @@ internal sealed class Guards
     /// <summary>About how many bytes they take. Safe from any thread.</summary>
     public long Memory => Volatile.Read(ref _memory);
 
-    /// <summary>Follows a lock's row: every one when a store is opened, later each that a transaction changed.</summary>
+    /// <summary>
+    /// Updates the index from a lock's row. Called for every lock when a store is opened, and then for each that a
+    /// transaction changes.
+    /// </summary>
     /// <param name="name">The lock's name.</param>
     /// <param name="value">The row's value; empty when it was removed.</param>
     public void Follow(string name, ReadOnlySpan<byte> value)
@@ -53,10 +56,13 @@ internal sealed class Guards
         }
     }
 
-    /// <summary>The first lock, in the order of names, that guards a key and that no fence is given for; null when there is none.</summary>
+    /// <summary>
+    /// Returns the first lock, by name, that guards the key and whose fence the writer did not send; null if there is
+    /// none.
+    /// </summary>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The key.</param>
-    /// <param name="fences">The fences that were given, each of which holds.</param>
+    /// <param name="fences">The writer's fences, already validated.</param>
     public string? Missing(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, ReadOnlySpan<Fence> fences)
     {
         if (!_tableOf.TryGetValue(table, out var guarded))
@@ -81,11 +87,14 @@ internal sealed class Guards
         return first;
     }
 
-    /// <summary>The same for all keys that a range could hold.</summary>
+    /// <summary>
+    /// Returns the first lock, by name, that guards any key of the range and whose fence the writer did not send; null
+    /// if there is none.
+    /// </summary>
     /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
-    /// <param name="end">The first key that is not meant; empty for no bound.</param>
-    /// <param name="fences">The fences that were given, each of which holds.</param>
+    /// <param name="end">The exclusive end; empty for no bound.</param>
+    /// <param name="fences">The writer's fences, already validated.</param>
     public string? Missing(
         ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<Fence> fences)
     {
@@ -110,7 +119,7 @@ internal sealed class Guards
         return first;
     }
 
-    /// <summary>Texts are kept in UTF-16, and the prefix in UTF-8 too.</summary>
+    /// <summary>Strings are stored in UTF-16, and the prefix in UTF-8 too.</summary>
     private static long MemoryOf(string name, Guard guard) =>
         BytesOfGuard + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))
         + Encoding.UTF8.GetByteCount(guard.Prefix);

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Locks;
 
 /// <summary>
-/// A lock, as its row in <see cref="SystemTables.Locks"/> says. Whoever holds it, or waits for it, has a lease for that.
+/// A lock, as stored in its row of <see cref="SystemTables.Locks"/>. The holder and each waiter have a lease.
 /// <code>
 /// {"guard":[{"table":"kv","prefix":"jobs/"}],"fence":31,"owner":"a","lease":31,"since":1764107100123456,
 ///  "waiters":[{"owner":"b","lease":33,"since":1764107100223456,"guard":[…]}]}
@@ -13,27 +13,30 @@ namespace RaftCluster.StateMachine.Locks;
 /// <c>guard</c>. A lock with neither guard nor holder has no row.
 /// </summary>
 /// <param name="Guards">The keys that only its holder may write.</param>
-/// <param name="Fence">The number of the last holding: the revision that began it.</param>
-/// <param name="Holder">Who holds it; null for nobody.</param>
-/// <param name="Waiters">Who waits, in the order they are served; nobody waits for a lock that nobody holds.</param>
+/// <param name="Fence">The fence of the latest grant, which derives from the revision of that grant.</param>
+/// <param name="Holder">The current holder; null if the lock is free.</param>
+/// <param name="Waiters">The waiters in queue order; empty if the lock is free.</param>
 public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolder? Holder, ImmutableArray<LockWaiter> Waiters)
 {
-    /// <summary>The most that may wait for one lock.</summary>
+    /// <summary>The maximum number of waiters for one lock.</summary>
     public const int MaximumWaiters = 1024;
 
-    /// <summary>The most guards that one lock may have, with those its waiters ask for.</summary>
+    /// <summary>The maximum number of guards of one lock, including those that its waiters request.</summary>
     public const int MaximumGuards = 64;
 
-    /// <summary>The longest row that somebody who comes to wait may make, in bytes.</summary>
+    /// <summary>The maximum length in bytes to which a new waiter may grow the row.</summary>
     public const int MaximumLength = 256 << 10;
 
-    /// <summary>From this length on a row is worth remembering: each who comes or goes reads it again, with all who wait.</summary>
+    /// <summary>
+    /// Rows of this length or more are cached, because every waiter that joins or leaves would parse the whole queue
+    /// again.
+    /// </summary>
     private const int WorthRemembering = 4096;
 
-    // The same for all threads: what one has just written, the others look at.
+    // Shared by all threads, because other threads read the row that one has just written.
     private static volatile Remembered? _last;
 
-    /// <summary>A lock that nobody has asked for yet.</summary>
+    /// <summary>A lock without holder, waiters or guards.</summary>
     public static LockRow Free { get; } = new([], 0, null, []);
 
     /// <summary>Reads a row's value.</summary>
@@ -139,15 +142,15 @@ public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolde
     }
 }
 
-/// <summary>Who holds a lock.</summary>
-/// <param name="Owner">The name it was asked for under.</param>
-/// <param name="Lease">The lease that ends the holding.</param>
+/// <summary>The holder of a lock.</summary>
+/// <param name="Owner">The owner name in the request.</param>
+/// <param name="Lease">The lease whose end releases the lock.</param>
 /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
 public sealed record LockHolder(string Owner, long Lease, long Since);
 
-/// <summary>Who waits for a lock.</summary>
-/// <param name="Owner">The name it was asked for under.</param>
-/// <param name="Lease">The lease that ends the waiting, and the holding after it.</param>
+/// <summary>A waiter in a lock's queue.</summary>
+/// <param name="Owner">The owner name in the request.</param>
+/// <param name="Lease">The lease whose end cancels the wait or, once granted, releases the lock.</param>
 /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
-/// <param name="Guards">The keys it asks to have guarded once it holds the lock.</param>
+/// <param name="Guards">The guards to add when this waiter gets the lock.</param>
 public sealed record LockWaiter(string Owner, long Lease, long Since, ImmutableArray<Guard> Guards);

@@ -4,13 +4,16 @@ using System.Text;
 namespace RaftCluster.StateMachine.Locks;
 
 /// <summary>
-/// The rules that all operations on locks share. A lock has one holder at most; those who wait are served in the order they came;
-/// and the number of a holding, its fence, is the revision that began it, so that a later one is always greater.
-/// After a restore or a recovery an offset is added, so that this also holds against the old history.
+/// The rules that all lock operations share. A lock has at most one holder, and waiters are served in arrival order.
+/// The fence of a grant is its revision, so a later fence is always greater. After a restore or a recovery an offset is
+/// added, so that new fences also exceed those of the old history.
 /// </summary>
 internal static class LockRules
 {
-    /// <summary>Leases have ended: whoever held or waited by them is out, and the first that still waits holds the lock.</summary>
+    /// <summary>
+    /// Removes the holder and the waiters whose leases have ended. If the holder is removed, the first remaining waiter
+    /// gets the lock.
+    /// </summary>
     public static void LoseLeases(ITransactionRows rows, ReadOnlySpan<byte> key, HashSet<long> ended)
     {
         if (rows.Find(SystemTables.Locks, key) is not { } stored)
@@ -45,7 +48,7 @@ internal static class LockRules
     public static LockRow Read(ITransactionRows rows, string name) =>
         rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRow.Read(row.Value.Span) : LockRow.Free;
 
-    /// <returns>How long the row is, in bytes.</returns>
+    /// <returns>The length of the row in bytes.</returns>
     public static int Save(ITransactionRows rows, ReadOnlySpan<byte> key, LockRow row)
     {
         Invariant.Holds(row.Holder is not null || row.Waiters.IsEmpty, "nobody waits for a lock that nobody holds");
@@ -73,7 +76,9 @@ internal static class LockRules
         return null;
     }
 
-    /// <summary>A guard stays until it is dropped: a holder that comes later can't lift it by not asking for it.</summary>
+    /// <summary>
+    /// Combines guards. A guard stays until it is dropped explicitly, so a later holder can't lift it by omitting it.
+    /// </summary>
     public static ImmutableArray<Guard> Union(ImmutableArray<Guard> held, ImmutableArray<Guard> asked) =>
         [.. held.Concat(asked).Distinct()];
 }

@@ -8,12 +8,16 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Takes a lock, or a place in its queue.</summary>
+    /// <summary>Acquires a lock, or joins its queue.</summary>
     /// <param name="Name">The lock's name: 1 to 1,024 bytes of UTF-8.</param>
-    /// <param name="Owner">Who asks; who asks again has what they have.</param>
+    /// <param name="Owner">
+    /// The requester's name. Repeating the request returns that owner's existing grant or queue position.
+    /// </param>
     /// <param name="TtlMs">How long the lock's lease lasts without a keep-alive, in milliseconds; at least 1.</param>
-    /// <param name="Queue">Whether to wait when another holds it.</param>
-    /// <param name="Guards">The keys that only its holder may write from now on; default leaves them as they are.</param>
+    /// <param name="Queue">Whether to wait if another owner holds the lock.</param>
+    /// <param name="Guards">
+    /// Guards to add: key prefixes that only the lock's holder may write. The default adds none.
+    /// </param>
     public sealed record AcquireLock(string Name, string Owner, long TtlMs, bool Queue, ImmutableArray<Guard> Guards)
         : Operation(SystemTables.Locks)
     {
@@ -53,7 +57,10 @@ public abstract partial record Operation
             var rows = context.Rows;
             var (key, row) = (Encoding.UTF8.GetBytes(Name), LockRules.Read(rows, Name));
             var guards = Guards.IsDefault ? [] : Guards;
-            if (row.Waiters.Aggregate(LockRules.Union(row.Guards, guards), (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards)).Length > LockRow.MaximumGuards)
+            var allGuards = row.Waiters.Aggregate(
+                LockRules.Union(row.Guards, guards),
+                (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards));
+            if (allGuards.Length > LockRow.MaximumGuards)
             {
                 return context.Fail(FailureKind.OutOfRange, $"the lock would guard more than {LockRow.MaximumGuards} prefixes");
             }
@@ -166,9 +173,9 @@ public abstract partial record Operation
 
 public abstract partial record OperationResult
 {
-    /// <summary>The caller holds the lock, from now on or already.</summary>
-    /// <param name="Fence">The number that tells this holding from all others.</param>
-    /// <param name="Lease">The lease that ends it.</param>
+    /// <summary>The caller has acquired the lock, or already held it.</summary>
+    /// <param name="Fence">The number that identifies this grant.</param>
+    /// <param name="Lease">The lease whose end releases the lock.</param>
     /// <param name="SinceMicros">Since when, in microseconds since 1970 (UTC).</param>
     public sealed record LockHeld(long Fence, long Lease, long SinceMicros) : OperationResult
     {
@@ -183,9 +190,9 @@ public abstract partial record OperationResult
     }
 
     /// <summary>The caller waits for the lock.</summary>
-    /// <param name="Position">How many are served before: 1 for nobody but the holder.</param>
-    /// <param name="Lease">The lease that ends the waiting.</param>
-    /// <param name="Holder">Who holds it.</param>
+    /// <param name="Position">The position in the queue; 1 for the next to get the lock.</param>
+    /// <param name="Lease">The lease whose end cancels the wait.</param>
+    /// <param name="Holder">The current holder.</param>
     /// <param name="Fence">The holder's fence.</param>
     /// <param name="SinceMicros">Since when it is held, in microseconds since 1970 (UTC).</param>
     public sealed record LockQueued(int Position, long Lease, string Holder, long Fence, long SinceMicros) : OperationResult
@@ -203,8 +210,8 @@ public abstract partial record OperationResult
         }
     }
 
-    /// <summary>Another holds the lock.</summary>
-    /// <param name="Holder">Who.</param>
+    /// <summary>Another owner holds the lock.</summary>
+    /// <param name="Holder">The current holder.</param>
     /// <param name="Fence">The holder's fence.</param>
     /// <param name="SinceMicros">Since when, in microseconds since 1970 (UTC).</param>
     public sealed record LockTaken(string Holder, long Fence, long SinceMicros) : OperationResult

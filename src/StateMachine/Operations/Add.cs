@@ -4,7 +4,9 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Which stored values of a column reads do not show, because a dropped column of its name left them.</summary>
+/// <summary>
+/// The stored values of a column that reads hide, because they were left by a dropped column of the same name.
+/// </summary>
 public enum HiddenValues
 {
     /// <summary>None.</summary>
@@ -21,14 +23,16 @@ public abstract partial record Operation
 {
     /// <summary>
     /// Adds to a decimal number, exactly: a row's whole value, or a member of its JSON object. A row or member that is
-    /// missing, or null, counts as 0. The row stays with its lease.
+    /// missing, or null, counts as 0. The row keeps its lease.
     /// </summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Column">The member's name; null for the whole value.</param>
     /// <param name="Amount">A number as JSON writes it.</param>
-    /// <param name="MustExist">Without a row it fails, instead of making one of this member alone.</param>
-    /// <param name="Missing">What a member counts as that a row lacks, as JSON writes numbers; empty for 0.</param>
+    /// <param name="MustExist">
+    /// Whether a missing row is a failure. Otherwise a row with only this member is created.
+    /// </param>
+    /// <param name="Missing">The JSON number to assume if the row lacks the member; empty for 0.</param>
     public sealed record Add(
         string Table,
         ReadOnlyMemory<byte> Key,

@@ -5,12 +5,18 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Adds bytes to the end of a value, and makes a row that is missing. The row keeps its lease and its content type.</summary>
+    /// <summary>
+    /// Appends bytes to a value, creating the row if it is missing. An existing row keeps its lease and its content
+    /// type.
+    /// </summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The bytes to add.</param>
-    /// <param name="ContentType">The media type of a row that it makes; null for none.</param>
-    /// <param name="Longest">How long the value may become. The entry has the leader's limit, so that all replicas decide alike.</param>
+    /// <param name="ContentType">The media type for a newly created row; null for none.</param>
+    /// <param name="Longest">
+    /// The maximum length of the resulting value. The entry carries the leader's limit, so that all replicas decide
+    /// alike.
+    /// </param>
     public sealed record Append(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, string? ContentType, int Longest)
         : Operation(Table)
     {

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Conditions and two branches, as a transaction and a nested one hold them; docs/internals/formats/entry.md lists the
-/// bytes.
+/// Encodes and decodes the conditions and the two branches of a transaction or a nested transaction.
+/// docs/internals/formats/entry.md specifies the bytes.
 /// </summary>
 internal static class ChoiceCodec
 {
@@ -49,7 +49,7 @@ internal static class ChoiceCodec
         }
     }
 
-    // A lease's id is the transaction's revision, so there can't be two.
+    // A lease's id is the transaction's revision, so a transaction can create only one.
     private static void CheckLeases(ImmutableArray<Operation> branch)
     {
         var (makers, ttl) = (0, 0L);

@@ -6,12 +6,12 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// A transaction within a transaction. All conditions, those of nested ones too, are decided by the rows as they were before the
-    /// first operation.
+    /// A nested transaction. All conditions, including nested ones, are evaluated against the rows as they were before
+    /// the first operation.
     /// </summary>
     /// <param name="If">What must all be true for <paramref name="Then"/>; an empty list is true.</param>
-    /// <param name="Then">What is done when it is.</param>
-    /// <param name="Else">What is done otherwise.</param>
+    /// <param name="Then">The operations to run if all conditions hold.</param>
+    /// <param name="Else">The operations to run otherwise.</param>
     public sealed record Choose(ImmutableArray<Condition> If, ImmutableArray<Operation> Then, ImmutableArray<Operation> Else)
         : Operation(SystemTables.Tables)
     {
@@ -49,7 +49,7 @@ public abstract partial record Operation
             return new OperationResult.Chosen(succeeded, [.. results]);
         }
 
-        // Only the branch that is taken counts: each of its operations is asked when its turn comes.
+        // Only the chosen branch matters, and each of its operations is checked when it runs.
         internal override string? FindGuard(in OperationContext context) => null;
 
         private protected override string Details() =>

@@ -4,15 +4,23 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Drops history: what is older than a revision can no longer be read, and goes in time. Never current rows.</summary>
-    /// <param name="Revision">The oldest revision that stays readable, at least 1; the newest one at most counts.</param>
+    /// <summary>
+    /// Drops history. Revisions older than the given one become unreadable, and are deleted in the background. Current
+    /// rows are never dropped.
+    /// </summary>
+    /// <param name="Revision">
+    /// The oldest revision that stays readable; at least 1. It is capped at the newest revision.
+    /// </param>
     /// <param name="Raises">
-    /// A revision that has not happened happens now, without a change, and those in between never do. Such an operation is its
-    /// transaction's only one, and takes a later entry format.
+    /// Whether to jump ahead to a future revision, which is created without a change; those in between are skipped.
+    /// Such an operation must be alone in its transaction, and needs a later entry format.
     /// </param>
     public sealed record Compact(long Revision, bool Raises = false) : Operation(SystemTables.Tables)
     {
-        /// <summary>The highest revision that one may be raised to: programs that keep numbers as JavaScript does can still tell it from the next.</summary>
+        /// <summary>
+        /// The highest revision to jump to. Programs that store numbers as doubles, as JavaScript does, can still
+        /// distinguish it from the next.
+        /// </summary>
         public const long HighestRaise = 1L << 52;
 
         internal override OperationKind Kind => Raises ? OperationKind.Raise : OperationKind.Compact;

@@ -5,23 +5,26 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>A row of <see cref="SystemTables.Devices"/>: what came of a device's last upload.</summary>
+/// <summary>A row of <see cref="SystemTables.Devices"/>: the outcome of a device's last upload.</summary>
 /// <param name="Number">The upload's number.</param>
 /// <param name="Hash">The hash of its bytes.</param>
-/// <param name="Refused">Its writes that were refused.</param>
+/// <param name="Refused">Its writes that were rejected.</param>
 /// <param name="Token">The token whose quota it counts against; null for none.</param>
 internal sealed record DeviceRecord(
     long Number, Hash128 Hash, ImmutableArray<UploadRefusal> Refused, string? Token = null)
 {
-    /// <summary>The bytes of details and columns that one upload's refusals have. Later ones go without.</summary>
+    /// <summary>
+    /// The maximum bytes of details and column names in one upload's rejections. A rejection that does not fit is
+    /// stored without them.
+    /// </summary>
     private const int MostText = 128 << 10;
 
     private const int MostColumns = 1000;
 
-    /// <summary>Stands for a device that has sent nothing.</summary>
+    /// <summary>Represents a device that has uploaded nothing.</summary>
     public static DeviceRecord None { get; } = new(0, default, []);
 
-    /// <summary>Refusals in the order of their writes, and short enough to be kept for ever.</summary>
+    /// <summary>Sorts rejections by write, and trims them to a size that can be stored permanently.</summary>
     public static ImmutableArray<UploadRefusal> Shortened(IEnumerable<UploadRefusal> refusals)
     {
         var (kept, room) = (ImmutableArray.CreateBuilder<UploadRefusal>(), MostText);

@@ -6,11 +6,14 @@ namespace RaftCluster.StateMachine;
 /// <summary>Writes the rows of <see cref="SystemTables.Devices"/>, and counts what each token stores.</summary>
 internal static class DeviceRows
 {
-    /// <summary>An outcome up to this length always fits, so a known device with few conflicts never waits.</summary>
+    /// <summary>
+    /// This many bytes of each outcome do not count against the quota, so a known device with few conflicts is never
+    /// blocked.
+    /// </summary>
     private const int FreeBytes = 512;
 
     /// <summary>Stores a device's outcome.</summary>
-    /// <returns>Why it exceeds its token's quota; null when it does not.</returns>
+    /// <returns>A message if the token's quota is exceeded; otherwise null.</returns>
     public static string? Store(Overlay rows, UploadSender sender, DeviceRecord record)
     {
         var value = record.ToBytes();
@@ -64,7 +67,7 @@ internal static class DeviceRows
     /// <returns>What the token uses after the change.</returns>
     private static Usage Add(Overlay rows, string token, Usage change)
     {
-        // A device's key is hexadecimal, so these keys sort behind all of them.
+        // A device's key is hexadecimal, so these keys sort after all of them.
         var key = Encoding.UTF8.GetBytes($"token/{token}");
         var used = change;
         if (rows.Find(SystemTables.Devices, key) is { } row)

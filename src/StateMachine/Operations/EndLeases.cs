@@ -6,17 +6,19 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Ends leases: what is attached to them goes, with all locks held and waited for.</summary>
-    /// <param name="Ids">The leases; those that are gone already are passed over.</param>
+    /// <summary>
+    /// Ends leases. This deletes their rows, releases their locks, and removes them from lock queues.
+    /// </summary>
+    /// <param name="Ids">The leases. Those that no longer exist are skipped.</param>
     /// <param name="Term">
-    /// The term in which a leader found that they ran out: in an entry of another term nothing happens, for a leader that
-    /// was out of office meanwhile may have missed keep-alives. 0 when they are given up.
+    /// The Raft term in which the leader found them expired; 0 if they are revoked. In an entry of another term the
+    /// operation does nothing, because the leader may have missed keep-alives while it was not leading.
     /// </param>
     public sealed record EndLeases(ImmutableArray<long> Ids, long Term) : Operation(SystemTables.Leases)
     {
         /// <summary>
-        /// The revisions that made leases which ran out: another one of the same id that was made since then stays. Empty when each is the
-        /// id itself; otherwise it takes a later entry format.
+        /// The creation revision of each expired lease, so that a newer lease with the same id is not ended. Empty if
+        /// each equals the id; otherwise the operation needs a later entry format.
         /// </summary>
         public ImmutableArray<long> Created { get; init; } = [];
 
@@ -79,7 +81,7 @@ public abstract partial record Operation
             json.WriteNumber("term", Term);
         }
 
-        /// <summary>The revision that made a lease; null when there is none.</summary>
+        /// <summary>The revision that created a lease; null when there is none.</summary>
         private static long? CreatedOf(Overlay rows, long id) => rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
 
         private static ImmutableArray<long> Numbers(ReadOnlySpan<byte> bytes)
@@ -98,8 +100,8 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>Leases were ended.</summary>
-    /// <param name="Leases">How many of those named were there.</param>
-    /// <param name="Rows">How many rows went with them.</param>
+    /// <param name="Leases">How many of the named leases existed.</param>
+    /// <param name="Rows">How many rows were deleted with them.</param>
     public sealed record LeasesEnded(long Leases, long Rows) : OperationResult
     {
         internal static LeasesEnded Read(scoped ref SpanReader reader) => new(reader.I64("leases"), reader.I64("rows"));

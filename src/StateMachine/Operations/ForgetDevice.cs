@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Removes a device's last outcome, and takes it off its token's quota.</summary>
+    /// <summary>Removes a device's last outcome, and releases it from its token's quota.</summary>
     /// <param name="Key">Its key in <see cref="SystemTables.Devices"/>.</param>
     public sealed record ForgetDevice(ReadOnlyMemory<byte> Key) : Operation(SystemTables.Devices)
     {

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Reads a row as the operations before left it.</summary>
+    /// <summary>Reads a row, including the changes of the transaction's earlier operations.</summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     public sealed record Get(string Table, ReadOnlyMemory<byte> Key) : Operation(Table)

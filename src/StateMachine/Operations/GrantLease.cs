@@ -8,25 +8,30 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Makes a lease. Its id is this transaction's revision, or another one when a client has chosen that number for a lease of its own.
+    /// Creates a lease. Its id is this transaction's revision, unless a client has already chosen that number for
+    /// another lease.
     /// </summary>
     /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds; at least 1.</param>
-    /// <param name="Owner">Who asked for it, for people to read.</param>
+    /// <param name="Owner">A label for people that names the requester.</param>
     public sealed record GrantLease(long TtlMs, string? Owner) : Operation(SystemTables.Leases)
     {
         private const int MostScopes = byte.MaxValue;
         private const int LongestScope = FieldLimits.MaximumTableLength + 1 + FieldLimits.MaximumKeyLength;
 
-        /// <summary>The rows that its maker is limited to, as tokens have them; empty for all. It takes a later entry format.</summary>
+        /// <summary>
+        /// The scopes that its creator's token is limited to; empty for no limit. Needs a later entry format.
+        /// </summary>
         public ImmutableArray<string> On { get; init; } = [];
 
-        /// <summary>The id that its maker chooses; 0 to be given one. It takes a later entry format.</summary>
+        /// <summary>The id that the client chose; 0 to generate one. Needs a later entry format.</summary>
         public long Id { get; init; }
 
-        /// <summary>Whether it may have more rows than <see cref="Leases.LeaseRecord.MaximumRows"/>. It takes a later entry format.</summary>
+        /// <summary>
+        /// Whether it may have more rows than <see cref="Leases.LeaseRecord.MaximumRows"/>. Needs a later entry format.
+        /// </summary>
         public bool IsLarge { get; init; }
 
-        /// <summary>Whether nodes of earlier versions know nothing of it.</summary>
+        /// <summary>Whether it uses a field that older nodes do not know.</summary>
         private bool IsLater => On.Length > 0 || Id > 0 || IsLarge;
 
         internal override OperationKind Kind => IsLater ? OperationKind.GrantLaterLease : OperationKind.GrantLease;
@@ -121,7 +126,7 @@ public abstract partial record Operation
 
 public abstract partial record OperationResult
 {
-    /// <summary>A lease was made.</summary>
+    /// <summary>A lease was created.</summary>
     /// <param name="Id">Its id.</param>
     /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds.</param>
     public sealed record LeaseGranted(long Id, long TtlMs) : OperationResult

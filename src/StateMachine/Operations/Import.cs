@@ -5,21 +5,23 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Repeats a change that another store made. A transaction of such operations makes several revisions, one after
-    /// the other, and ends before the first that fails.
+    /// Replays a change from another store. A transaction of imports creates several revisions in sequence, and stops
+    /// before the first that fails.
     /// </summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The value.</param>
     /// <param name="Lease">The lease that the row is on; 0 for none.</param>
-    /// <param name="Version">The row's version afterwards: 1 makes the row anew, and 0 deletes it.</param>
-    /// <param name="BeginsRevision">Whether it comes a revision later than the operation before it.</param>
+    /// <param name="Version">The row's version afterwards: 1 recreates the row, and 0 deletes it.</param>
+    /// <param name="BeginsRevision">Whether it starts a new revision after the previous operation.</param>
     public sealed record Import(
         string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, long Lease, long Version,
         bool BeginsRevision)
         : Operation(Table)
     {
-        /// <summary>The highest version. It leaves room for any number of later writes.</summary>
+        /// <summary>
+        /// The highest version that can be imported. It is low enough that later writes can't overflow.
+        /// </summary>
         public const long HighestVersion = 1L << 52;
 
         internal override OperationKind Kind => OperationKind.Import;

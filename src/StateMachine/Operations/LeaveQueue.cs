@@ -6,9 +6,9 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Leaves a lock's queue. An owner that holds the lock by now keeps it.</summary>
+    /// <summary>Leaves a lock's queue. An owner that has meanwhile been granted the lock keeps it.</summary>
     /// <param name="Name">The lock's name.</param>
-    /// <param name="Owner">Who waits.</param>
+    /// <param name="Owner">The waiting owner.</param>
     public sealed record LeaveQueue(string Name, string Owner) : Operation(SystemTables.Locks)
     {
         internal override OperationKind Kind => OperationKind.LeaveQueue;

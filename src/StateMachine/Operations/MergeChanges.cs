@@ -5,10 +5,17 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Applies transactions of another site, each in a revision of its own. It is the first operation of its transaction.</summary>
+    /// <summary>
+    /// Applies transactions from another site, each in its own revision. It must be the first operation of its
+    /// transaction.
+    /// </summary>
     /// <param name="Sender">The site's id; 0 for this cluster's own housekeeping.</param>
-    /// <param name="Changes">A list of <see cref="Sites.SiteChange"/>, or its end.</param>
-    /// <param name="Staged">The prefix of the keys in <see cref="SystemTables.Staged"/> that have the list's beginning; empty for none.</param>
+    /// <param name="Changes">
+    /// An encoded list of <see cref="Sites.SiteChange"/>, or the last chunk of a staged list.
+    /// </param>
+    /// <param name="Staged">
+    /// The key prefix in <see cref="SystemTables.Staged"/> of the list's earlier chunks; empty for none.
+    /// </param>
     public sealed record MergeChanges(ulong Sender, ReadOnlyMemory<byte> Changes, ReadOnlyMemory<byte> Staged = default) : Operation(SystemTables.Versions)
     {
         internal override OperationKind Kind => OperationKind.MergeChanges;
@@ -19,7 +26,7 @@ public abstract partial record Operation
 
         internal override bool Grows => Sender != 0;
 
-        /// <summary>Names none: no client can ask for this operation, and no guard refuses it.</summary>
+        /// <summary>Returns no keys: clients can't request this operation, and guards do not apply to it.</summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static MergeChanges Read(scoped ref SpanReader reader) => new((ulong)reader.I64("sender"), reader.LongBytes("changes"), reader.LongBytes("staged"));
@@ -31,7 +38,7 @@ public abstract partial record Operation
             writer.LongBytes(Staged.Span);
         }
 
-        // It makes several revisions, so EntryApplication does it.
+        // It creates several revisions, so EntryApplication applies it instead.
         internal override OperationResult? Evaluate(in OperationContext context) => throw new InvariantException("changes of a site stand first in their transaction");
 
         private protected override string Details() => string.Create(NumberFormatInfo.InvariantInfo, $"of {Sender:x16} ({Changes.Length} bytes)");

@@ -5,9 +5,9 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Merges what another site has of a row of a shared table.</summary>
+    /// <summary>Merges another site's versions of a row of a shared table.</summary>
     /// <param name="Table">The table's name.</param>
-    /// <param name="Record">What it has, as <see cref="Sites.SharedRecord"/> writes it.</param>
+    /// <param name="Record">The versions, encoded as a <see cref="Sites.SharedRecord"/>.</param>
     public sealed record MergeRow(string Table, ReadOnlyMemory<byte> Record) : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.MergeRow;
@@ -34,7 +34,7 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context) =>
             new OperationResult.Merged(RowMerge.Run(context.Rows, Table, SharedRecord.Read(Record), context.Shared));
 
-        // A guard can't refuse what another site has written already.
+        // A guard can't reject what another site has written already.
         internal override string? FindGuard(in OperationContext context) =>
             SharedRecord.Read(Record) is { IsWrite: true } write ? context.FindGuard(Table, write.Key.Span) : null;
 
@@ -47,7 +47,7 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>What <see cref="Operation.MergeRow"/> did.</summary>
-    /// <param name="Changed">Whether it told anything new.</param>
+    /// <param name="Changed">Whether the record contained anything new.</param>
     public sealed record Merged(bool Changed) : OperationResult
     {
         internal static Merged Read(scoped ref SpanReader reader) => new(reader.Flag("changed"));

@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>One thing that a transaction does. Each kind has a file in this folder, with its encoding, evaluation and result.</summary>
+/// <summary>
+/// One step of a transaction. Each kind has a file in this folder, with its encoding, evaluation and result.
+/// </summary>
 /// <param name="Table">The table's name: 1 to 128 bytes of UTF-8; <c>kv</c> is built in.</param>
 public abstract partial record Operation(string Table)
 {
@@ -12,25 +14,25 @@ public abstract partial record Operation(string Table)
     /// <summary>Its name in a dump of the log.</summary>
     internal abstract string Label { get; }
 
-    /// <summary>The oldest entry format that has all of it.</summary>
+    /// <summary>The oldest entry format that can encode it.</summary>
     internal abstract byte Format { get; }
 
-    /// <summary>Whether it may make or rewrite rows. A full disk refuses those that do.</summary>
+    /// <summary>Whether it may create or rewrite rows. Such operations are rejected when the disk is full.</summary>
     internal abstract bool Grows { get; }
 
-    /// <summary>The oldest entry format that has all of it.</summary>
+    /// <summary>The oldest entry format that can encode it.</summary>
     public byte OldestFormat() => Format;
 
     /// <summary>
-    /// All keys that it names. The limits of tokens and the guards of locks are checked against these. Operations on leases,
-    /// locks and history name none: their requests have rules of their own.
+    /// The keys that it reads or writes. Token scopes and lock guards are checked against these. Operations on leases,
+    /// locks and history return none, because their requests have separate access rules.
     /// </summary>
     public abstract TouchedKeys[] Touches();
 
-    /// <summary>Says what it does, in a few words.</summary>
+    /// <summary>Describes the operation in a few words.</summary>
     public string Describe() => $"{Label} {Details()}";
 
-    /// <summary>Writes all of it but the values, as an object.</summary>
+    /// <summary>Describes the operation as a JSON object, without row values.</summary>
     public void Describe(Utf8JsonWriter json)
     {
         json.WriteStartObject();
@@ -42,8 +44,8 @@ public abstract partial record Operation(string Table)
     /// <summary>Encodes what follows its kind.</summary>
     internal abstract void Write(ByteWriter writer);
 
-    /// <summary>Does it.</summary>
-    /// <returns>Its result; null when it has let the transaction fail.</returns>
+    /// <summary>Runs the operation against the transaction's rows.</summary>
+    /// <returns>The result; null if the operation failed the transaction.</returns>
     internal abstract OperationResult? Evaluate(in OperationContext context);
 
     /// <summary>Finds a lock that guards what it writes and whose fence the writer lacks; null when there is none.</summary>

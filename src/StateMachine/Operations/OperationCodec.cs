@@ -35,7 +35,8 @@ internal enum OperationKind : byte
 }
 
 /// <summary>
-/// An operation in an entry: its kind, then its own bytes, which docs/internals/formats/entry.md lists.
+/// Encodes and decodes an operation: its kind, followed by its fields. docs/internals/formats/entry.md specifies the
+/// bytes.
 /// </summary>
 internal static class OperationCodec
 {

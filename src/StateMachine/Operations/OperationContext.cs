@@ -4,12 +4,14 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Does the operations of one transaction, one after the other.</summary>
-/// <param name="rows">The rows as the operations before left them.</param>
-/// <param name="guards">What the fences are compared with.</param>
+/// <summary>Runs the operations of one transaction in order, and checks the guards for each.</summary>
+/// <param name="rows">The rows, with the changes of the earlier operations.</param>
+/// <param name="guards">The guards of all locks.</param>
 /// <param name="fences">The locks that the writer holds.</param>
 /// <param name="shared">Which tables are shared with other clusters.</param>
-/// <param name="decisions">What the conditions of nested transactions came to, in the order in which these are done; null without any.</param>
+/// <param name="decisions">
+/// The results of the nested transactions' conditions, in execution order; null if there are none.
+/// </param>
 internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadOnlySpan<Fence> fences, SharedTables shared, Queue<bool>? decisions = null)
 {
     private readonly ReadOnlySpan<Fence> _fences = fences;
@@ -18,10 +20,12 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
 
     public SharedTables Shared => shared;
 
-    /// <summary>Limits the reads of all operations together: the thread that applies must not be held up at length.</summary>
+    /// <summary>
+    /// Limits the total reads of all operations, so that the applying thread is not blocked for long.
+    /// </summary>
     public ReadAllowance Allowance { get; init; } = new();
 
-    /// <summary>Does an operation.</summary>
+    /// <summary>Checks an operation's guards, and runs it.</summary>
     /// <returns>Its result; null when it failed, and <see cref="Overlay.Failure"/> says why.</returns>
     public OperationResult? TryDo(Operation operation)
     {
@@ -35,7 +39,7 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
         return rows.Failure is null ? result : null;
     }
 
-    /// <summary>Lets the transaction fail.</summary>
+    /// <summary>Fails the transaction.</summary>
     /// <returns>Null, for the operation to return.</returns>
     public OperationResult? Fail(FailureKind kind, string detail)
     {
@@ -43,7 +47,7 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
         return null;
     }
 
-    /// <summary>Passes a result on, unless the transaction has read more than it may.</summary>
+    /// <summary>Returns the result, or fails the transaction if it has read more than allowed.</summary>
     public OperationResult? FailIfOverspent(OperationResult? result) =>
         Allowance.Overspent() is { } why ? Fail(why.Kind, why.Detail) : result;
 
@@ -58,8 +62,13 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
     {
         foreach (var keys in touched)
         {
-            var missing = !keys.Writes ? null
-                : keys.End is { } end ? guards.Missing(Encoding.UTF8.GetBytes(keys.Table), keys.Start.Span, end.Span, _fences)
+            if (!keys.Writes)
+            {
+                continue;
+            }
+
+            var missing = keys.End is { } end
+                ? guards.Missing(Encoding.UTF8.GetBytes(keys.Table), keys.Start.Span, end.Span, _fences)
                 : FindGuard(keys.Table, keys.Start.Span);
             if (missing is not null)
             {

@@ -1,12 +1,12 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>What one operation of a transaction did, or found. Each kind stands in the file of its operation.</summary>
+/// <summary>The result of one operation of a transaction. Each kind is declared in the file of its operation.</summary>
 public abstract partial record OperationResult
 {
     private OperationResult()
     {
     }
 
-    /// <summary>Encodes it for a kept outcome, with its <see cref="ResultKind"/> in front.</summary>
+    /// <summary>Encodes the result for a stored outcome, starting with its <see cref="ResultKind"/>.</summary>
     internal abstract void Write(ByteWriter writer);
 }

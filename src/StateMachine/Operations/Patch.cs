@@ -7,14 +7,16 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Merges into a row's JSON object (RFC 7396), leaving what it does not name as it is, byte for byte. The row stays
-    /// with its lease. Without a row nothing happens.
+    /// Merges a patch into a row's JSON object (RFC 7396). Members that the patch does not name keep their exact bytes,
+    /// and the row keeps its lease. Does nothing if there is no row.
     /// </summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">A JSON object.</param>
-    /// <param name="MustExist">Whether the caller is answered as if it had failed when there is no row.</param>
-    /// <param name="KeepNulls">A null among the patch's own members is written; those further in remove, as ever.</param>
+    /// <param name="MustExist">Whether the caller gets an error response if there is no row.</param>
+    /// <param name="KeepNulls">
+    /// Whether a top-level null in the patch is stored instead of removing the member. Nested nulls always remove.
+    /// </param>
     public sealed record Patch(
         string Table,
         ReadOnlyMemory<byte> Key,
@@ -22,12 +24,16 @@ public abstract partial record Operation
         bool MustExist,
         bool KeepNulls = false) : Operation(Table)
     {
-        /// <summary>A JSON object with what the row shows in columns that were added after it; may be empty.</summary>
+        /// <summary>
+        /// A JSON object with the values that readers see in columns which were added after the row was written; may be
+        /// empty.
+        /// </summary>
         public ReadOnlyMemory<byte> Missing { get; init; }
 
         /// <summary>
-        /// The <see cref="MergedItems"/> beyond which a merged row of a shared table may not grow; 0 for no limit. The
-        /// leader can't see the patches that are on their way, and each replica must come to the same result.
+        /// The limit on the <see cref="MergedItems"/> of a merged row of a shared table; 0 for no limit. It is checked
+        /// when the entry is applied, because the leader can't see the patches in flight, and every replica must decide
+        /// alike.
         /// </summary>
         public long MaxItems { get; init; }
 

@@ -7,15 +7,15 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Writes a row, new or in place of the old one, which it takes off the lease it had.</summary>
+    /// <summary>Inserts or replaces a row. A replaced row leaves its previous lease.</summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes; empty when the key is the revision.</param>
-    /// <param name="Value">The value, as it came.</param>
+    /// <param name="Value">The value, stored unchanged.</param>
     /// <param name="ContentType">The value's media type, at most 255 bytes; null when none was given.</param>
     /// <param name="Lease">The lease whose end removes the row; default for none.</param>
     /// <param name="KeyIsRevision">
-    /// The key is this transaction's revision as 19 digits, so that keys sort as they were made. Two such puts into one
-    /// table in one transaction write the same row.
+    /// Whether the key is generated: this transaction's revision as 19 digits, so that keys sort in creation order. Two
+    /// such puts into one table in one transaction write the same row.
     /// </param>
     public sealed record Put(
         string Table,
@@ -88,7 +88,7 @@ public abstract partial record Operation
 
             if (Lease.TtlMs > 0)
             {
-                // All puts of this transaction share it that ask for a new one.
+                // All puts of this transaction that request a new lease share one.
                 if (!rows.Look(SystemTables.Leases, LeaseRecord.KeyOf(rows.ImplicitLease)).Exists)
                 {
                     rows.ImplicitLease = LeaseRules.Make(rows, Lease.TtlMs, owner: null, isImplicit: true);
@@ -101,7 +101,7 @@ public abstract partial record Operation
             return new OperationResult.Written(KeyIsRevision ? key.ToArray() : Key, version, lease);
         }
 
-        // The key may be known only now.
+        // A generated key is known only when the operation runs.
         internal override string? FindGuard(in OperationContext context) => context.FindGuard(Table, KeyIn(context.Rows));
 
         private protected override string Details() =>
@@ -160,8 +160,8 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>A row was written.</summary>
-    /// <param name="Key">Its key, which the transaction may have made.</param>
-    /// <param name="Version">How often the row was written since it was made: 1 for a new row.</param>
+    /// <param name="Key">Its key, which the transaction may have generated.</param>
+    /// <param name="Version">How often the row was written since it was created: 1 for a new row.</param>
     /// <param name="Lease">The lease it is on; 0 for none.</param>
     public sealed record Written(ReadOnlyMemory<byte> Key, long Version, long Lease) : OperationResult
     {
@@ -180,7 +180,7 @@ public abstract partial record OperationResult
 /// <summary>The lease a row is put on: none, one that exists, or a new one.</summary>
 /// <param name="Id">An existing lease, or 0.</param>
 /// <param name="TtlMs">
-/// How long a new lease lasts, in milliseconds, or 0. All puts of one transaction that make one share it, and ask for the
-/// same time; it ends with its last row.
+/// The TTL of a new lease in milliseconds, or 0. All puts of one transaction that request a new lease share it, and
+/// must give the same TTL. It ends with its last row.
 /// </param>
 public readonly record struct LeaseChoice(long Id, long TtlMs);

@@ -5,13 +5,18 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Reads rows of [<paramref name="Start"/>, <paramref name="End"/>) as the operations before left them.</summary>
+    /// <summary>
+    /// Reads rows of [<paramref name="Start"/>, <paramref name="End"/>) with the changes of the transaction's earlier
+    /// operations.
+    /// </summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Start">The first key; empty for the first of the table.</param>
-    /// <param name="End">The first key that is not meant; empty for no bound.</param>
-    /// <param name="Limit">The most rows that are answered, from 1; more than 1,000 take a later entry format.</param>
-    /// <param name="KeysOnly">The rows come with empty values.</param>
-    /// <param name="CountOnly">No rows come; all are counted, whatever the limit.</param>
+    /// <param name="End">The exclusive end; empty for no bound.</param>
+    /// <param name="Limit">
+    /// The maximum number of rows to return; at least 1. More than 1,000 needs a later entry format.
+    /// </param>
+    /// <param name="KeysOnly">Whether to return the rows with empty values.</param>
+    /// <param name="CountOnly">Whether to count all rows, ignoring the limit, and return none.</param>
     /// <param name="Descending">From the last key to the first.</param>
     public sealed record Range(
         string Table,
@@ -22,7 +27,9 @@ public abstract partial record Operation
         bool CountOnly = false,
         bool Descending = false) : Operation(Table)
     {
-        /// <summary>The highest <see cref="Limit"/> that clients may state; <see cref="int.MaxValue"/> stands for none.</summary>
+        /// <summary>
+        /// The highest <see cref="Limit"/> that clients may specify. <see cref="int.MaxValue"/> means no limit.
+        /// </summary>
         public const int MaximumLimit = 1000;
 
         internal override OperationKind Kind => Limit > MaximumLimit ? OperationKind.LongRange : OperationKind.Range;
@@ -74,7 +81,7 @@ public abstract partial record Operation
             var keys = new KeyRange(Start, End);
             if (CountOnly && rows.CountAtOnce(Table, keys) is { } all)
             {
-                // Charged as a walk is, so that every replica and version has the same outcome.
+                // Charge it like a scan, so that the outcome is the same on replicas with and without the index.
                 _ = context.Allowance.Walk(all);
                 return context.FailIfOverspent(new OperationResult.Ranged([], all, More: false));
             }
@@ -115,15 +122,15 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>Rows were read.</summary>
-    /// <param name="Rows">The rows, in the order asked for; without values when only keys were asked for.</param>
-    /// <param name="Count">How many these are; when only counting was asked for, how many there are.</param>
-    /// <param name="More">Whether the limit kept others back.</param>
+    /// <param name="Rows">The rows in the requested order; without values if only keys were requested.</param>
+    /// <param name="Count">The number of rows returned; for a count, the number in the range.</param>
+    /// <param name="More">Whether more rows exist beyond the limit.</param>
     public sealed record Ranged(ImmutableArray<Row> Rows, long Count, bool More) : OperationResult
     {
         internal static Ranged Read(scoped ref SpanReader reader, bool isLong)
         {
             var count = isLong ? reader.U32("row count") : reader.U16("row count");
-            // Grown as rows come: a count that is damaged must not take the memory that it names.
+            // Grow the list as rows are read, so that a damaged count can't cause a huge allocation.
             var rows = new List<Row>((int)Math.Min(count, Operation.Range.MaximumLimit));
             for (var i = 0u; i < count; i++)
             {

@@ -7,12 +7,12 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Gives a lock back, and to the first that waits. The holder's lease ends with it.</summary>
+    /// <summary>Releases a lock, ends the holder's lease, and grants the lock to the first waiter.</summary>
     /// <param name="Name">The lock's name.</param>
-    /// <param name="Owner">Who must hold it; null when that is not asked.</param>
-    /// <param name="Fence">The fence it must be held with; 0 when that is not asked.</param>
-    /// <param name="Force">Whoever holds it.</param>
-    /// <param name="DropGuard">Its keys may be written by everybody afterwards.</param>
+    /// <param name="Owner">The owner that must hold the lock; null to skip this check.</param>
+    /// <param name="Fence">The fence that the holder must have; 0 to skip this check.</param>
+    /// <param name="Force">Whether to release the lock regardless of its holder.</param>
+    /// <param name="DropGuard">Whether to drop the lock's guards, so that anyone may write those keys.</param>
     public sealed record ReleaseLock(string Name, string? Owner, long Fence, bool Force, bool DropGuard)
         : Operation(SystemTables.Locks)
     {
@@ -102,8 +102,8 @@ public abstract partial record Operation
 
 public abstract partial record OperationResult
 {
-    /// <summary>A lock was given back, or a place in its queue.</summary>
-    /// <param name="Released">Whether the caller had it.</param>
+    /// <summary>The result of releasing a lock or leaving its queue.</summary>
+    /// <param name="Released">Whether there was anything to release.</param>
     public sealed record LockReleased(bool Released) : OperationResult
     {
         internal static LockReleased Read(scoped ref SpanReader reader) => new(reader.Flag("released"));

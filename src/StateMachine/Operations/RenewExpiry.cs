@@ -6,8 +6,8 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Tells the other sites that the shared rows on a lease last a full term from now.</summary>
-    /// <param name="Lease">A lease that a put with a time to live has made. For any other, nothing happens.</param>
+    /// <summary>Records, for the other sites, that the shared rows on a lease last a full TTL from now.</summary>
+    /// <param name="Lease">A lease that a put with a TTL created. For any other lease, nothing happens.</param>
     public sealed record RenewExpiry(long Lease) : Operation(SystemTables.Leases)
     {
         internal override OperationKind Kind => OperationKind.RenewExpiry;

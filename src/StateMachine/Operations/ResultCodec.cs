@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>The kinds of <see cref="OperationResult"/>, as they are numbered in a kept outcome.</summary>
+/// <summary>The kinds of <see cref="OperationResult"/>, as they are numbered in a stored outcome.</summary>
 internal enum ResultKind : byte
 {
     Written = 1,
@@ -24,7 +24,8 @@ internal enum ResultKind : byte
 }
 
 /// <summary>
-/// A result in a kept outcome: its kind, then its own bytes, which docs/internals/formats/entry.md lists.
+/// Decodes a result in a stored outcome: its kind, followed by its fields. docs/internals/formats/entry.md specifies
+/// the bytes.
 /// </summary>
 internal static class ResultCodec
 {

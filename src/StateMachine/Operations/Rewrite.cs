@@ -4,11 +4,11 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Writes a row that exists again, and keeps a part of it.</summary>
+    /// <summary>Writes an existing row again, keeping its value or its lease.</summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The new value; null to keep the one that the row has.</param>
-    /// <param name="Lease">The lease it is on from now on, 0 for none; null to stay on the one that it is on.</param>
+    /// <param name="Lease">The new lease, or 0 for none; null to keep the current lease.</param>
     public sealed record Rewrite(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, long? Lease) : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.Rewrite;

@@ -5,10 +5,10 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Replaces one of a subscription's records. That makes no revision.</summary>
+    /// <summary>Replaces one of a subscription's records. This creates no revision.</summary>
     /// <param name="Name">The subscription.</param>
     /// <param name="Part">Which record.</param>
-    /// <param name="Content">What the record holds; empty to remove it. No dump of the log shows it.</param>
+    /// <param name="Content">The record's content; empty to remove the record. Log dumps never show it.</param>
     /// <param name="Term">The leader's term: in an entry of another term the transaction fails. 0 for any.</param>
     /// <param name="Definition">
     /// The revision that the subscription's row must have, or the transaction fails; 0 for no row.
@@ -17,7 +17,7 @@ public abstract partial record Operation
         string Name, ProgressPart Part, ReadOnlyMemory<byte> Content, long Term = 0, long Definition = 0)
         : Operation(SystemTables.Subscriptions)
     {
-        /// <summary>As <see cref="Definition"/>: the row may have any revision.</summary>
+        /// <summary>The value of <see cref="Definition"/> that accepts any revision of the row.</summary>
         public const long AnyDefinition = -1;
 
         internal override OperationKind Kind => OperationKind.SaveProgress;

@@ -3,36 +3,38 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Operations that happen together or not at all, in one revision. What it requires is checked first, then the
-/// conditions choose one of two branches, whose operations run in order, each seeing what those before it did.
+/// Operations that are applied atomically, in one revision. The required table definitions are checked first. Then the
+/// conditions choose one of two branches, whose operations run in order, each seeing the changes of the earlier ones.
 /// </summary>
-/// <param name="Requires">The definitions this was checked against; if one is another by now, nothing happens.</param>
+/// <param name="Requires">
+/// The table definitions that the request was validated against. If one has changed since, the transaction fails.
+/// </param>
 /// <param name="If">What must all be true for <paramref name="Then"/>; an empty list is true.</param>
-/// <param name="Then">What is done when it is.</param>
-/// <param name="Else">What is done otherwise.</param>
+/// <param name="Then">The operations to run if all conditions hold.</param>
+/// <param name="Else">The operations to run otherwise.</param>
 public sealed record Transaction(
     ImmutableArray<TableRequirement> Requires,
     ImmutableArray<Condition> If,
     ImmutableArray<Operation> Then,
     ImmutableArray<Operation> Else)
 {
-    /// <summary>The most operations of both branches together, and the most conditions.</summary>
+    /// <summary>The maximum number of operations in both branches together, and also of conditions.</summary>
     public const int MaximumOperations = 1024;
 
-    /// <summary>The most definitions one transaction may require.</summary>
+    /// <summary>The maximum number of required definitions.</summary>
     public const int MaximumRequirements = 1024;
 
-    /// <summary>The most bytes that the reads of one transaction may answer with, together.</summary>
+    /// <summary>The maximum total bytes that the reads of one transaction may return.</summary>
     public const int MaximumResultBytes = 4 << 20;
 
-    /// <summary>The most rows that the ranges of one transaction may go through, together.</summary>
+    /// <summary>The maximum total rows that the ranges of one transaction may scan.</summary>
     public const int MaximumRowsWalked = 1_000_000;
 
-    /// <summary>The longest value that a patch or an addition may make.</summary>
+    /// <summary>The maximum length of a value that a patch or an addition produces.</summary>
     public const int MaximumMadeValueLength = 4 << 20;
 
     /// <summary>A transaction without conditions.</summary>
-    /// <param name="operations">What is done.</param>
+    /// <param name="operations">The operations to run.</param>
     public static Transaction Of(params ReadOnlySpan<Operation> operations) => new([], [], [.. operations], []);
 }
 

@@ -7,13 +7,15 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Removes some rows of a lease as its end would, and keeps the lease. It comes before the end of a lease whose
-    /// keys do not fit into memory together.
+    /// Removes some rows of a lease as its end would, but keeps the lease. A lease whose keys do not fit into memory
+    /// together is trimmed in steps before it is ended.
     /// </summary>
     /// <param name="Lease">The lease.</param>
-    /// <param name="Created">The revision that made it: a later lease with the same id keeps its rows.</param>
-    /// <param name="Term">As that of <see cref="EndLeases"/>.</param>
-    /// <param name="Rows">The rows. Those that have left the lease stay.</param>
+    /// <param name="Created">
+    /// The revision that created the lease, so that a newer lease with the same id keeps its rows.
+    /// </param>
+    /// <param name="Term">The same as in <see cref="EndLeases"/>.</param>
+    /// <param name="Rows">The rows to remove. Those that are no longer on the lease are skipped.</param>
     public sealed record TrimLease(long Lease, long Created, long Term, ImmutableArray<RowName> Rows)
         : Operation(SystemTables.Leases)
     {

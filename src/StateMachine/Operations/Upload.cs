@@ -8,14 +8,16 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Merges a device's writes into the rows, each whole or not at all. A device's last outcome is kept until the
-    /// device is forgotten, so an upload is applied once however late it is repeated.
+    /// Merges a device's writes into the rows, each write atomically. The device's last outcome is stored until the
+    /// device is forgotten, so an upload is applied only once, however late it is retried.
     /// </summary>
-    /// <param name="Sender">The device; null if nothing is to be remembered.</param>
-    /// <param name="LongestRow">The most bytes that a merged row may have.</param>
+    /// <param name="Sender">The device; null if no outcome is to be stored.</param>
+    /// <param name="LongestRow">The maximum length of a merged row, in bytes.</param>
     /// <param name="Tables">The tables of its rows.</param>
     /// <param name="Writes">The writes, in order. Each sees what those before it did.</param>
-    /// <param name="Refused">The writes that the leader has refused. They are remembered with the others.</param>
+    /// <param name="Refused">
+    /// The writes that the leader has already rejected. They are stored with the rejections found here.
+    /// </param>
     public sealed record Upload(
         UploadSender? Sender,
         int LongestRow,
@@ -23,7 +25,9 @@ public abstract partial record Operation
         ImmutableArray<UploadedWrite> Writes,
         ImmutableArray<UploadRefusal> Refused) : Operation(SystemTables.Devices)
     {
-        /// <summary>The most bytes of rows that one write may make. They are in memory until all are merged.</summary>
+        /// <summary>
+        /// The maximum total bytes of the rows that one write produces. They stay in memory until all are merged.
+        /// </summary>
         public const int MostBytesOfWrite = 16 << 20;
 
         internal override OperationKind Kind =>
@@ -42,7 +46,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer) => UploadCodec.Write(writer, this);
 
-        // A guard refuses one write, and not the upload.
+        // Guards are checked for each write, and reject only that write.
         internal override string? FindGuard(in OperationContext context) => null;
 
         internal override OperationResult? Evaluate(in OperationContext context)
@@ -121,7 +125,7 @@ public abstract partial record Operation
                 : null;
         }
 
-        /// <summary>Does one write, or nothing.</summary>
+        /// <summary>Applies one write atomically. Returns its rejection, or null if it was applied.</summary>
         private UploadRefusal? Apply(in OperationContext context, int place)
         {
             var (write, room) = (Writes[place], MostBytesOfWrite);
@@ -181,13 +185,13 @@ public abstract partial record Operation
     }
 }
 
-/// <summary>What became of an upload as a whole.</summary>
+/// <summary>The result of an upload as a whole.</summary>
 public enum UploadState : byte
 {
-    /// <summary>Its writes were decided now.</summary>
+    /// <summary>Its writes were applied or rejected just now.</summary>
     Applied = 1,
 
-    /// <summary>It repeats the device's last upload.</summary>
+    /// <summary>It is a retry of the device's last upload.</summary>
     Replayed = 2,
 
     /// <summary>It is neither the device's next upload nor its last. Nothing was done.</summary>
@@ -196,12 +200,12 @@ public enum UploadState : byte
 
 public abstract partial record OperationResult
 {
-    /// <summary>An upload was decided.</summary>
-    /// <param name="State">What became of it.</param>
-    /// <param name="Number">The number of the device's last upload that counts; 0 for none.</param>
+    /// <summary>The result of an upload.</summary>
+    /// <param name="State">Whether it was applied, replayed or out of step.</param>
+    /// <param name="Number">The number of the device's last accepted upload; 0 for none.</param>
     /// <param name="Hash">The hash of that upload.</param>
-    /// <param name="FirstRevision">For a replay, the revision that the upload made; otherwise 0.</param>
-    /// <param name="Refused">The writes that were refused, in order.</param>
+    /// <param name="FirstRevision">For a replay, the revision that the upload created; otherwise 0.</param>
+    /// <param name="Refused">The writes that were rejected, in order.</param>
     public sealed record Uploaded(
         UploadState State, long Number, Hash128 Hash, long FirstRevision, ImmutableArray<UploadRefusal> Refused)
         : OperationResult

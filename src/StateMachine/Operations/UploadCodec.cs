@@ -5,7 +5,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The parts of an upload in an entry and in a kept outcome; docs/internals/formats/entry.md lists them.
+/// Encodes and decodes an upload in an entry, and its rejections in a stored outcome. docs/internals/formats/entry.md
+/// specifies the bytes.
 /// </summary>
 internal static class UploadCodec
 {

@@ -3,13 +3,13 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Why a write of an upload is refused. The numbers are in entries and in rows, and never change.</summary>
+/// <summary>Why a write of an upload is rejected. The numbers are in entries and in rows, and never change.</summary>
 public enum RefusalKind : byte
 {
-    /// <summary>It would replace what its writer has not seen.</summary>
+    /// <summary>It would overwrite a change that the device has not seen.</summary>
     Conflict = 1,
 
-    /// <summary>It does not fit its table.</summary>
+    /// <summary>It does not match its table's definition.</summary>
     Malformed = 2,
 
     /// <summary>The token does not cover a row.</summary>
@@ -24,18 +24,18 @@ public enum RefusalKind : byte
     /// <summary>A lock guards a row.</summary>
     Fenced = 6,
 
-    /// <summary>Another site writes a row.</summary>
+    /// <summary>Only another site may write one of its rows.</summary>
     NotHome = 7,
 
     /// <summary>A row has several versions, and a writer must choose.</summary>
     ConflictOpen = 8,
 }
 
-/// <summary>A write that was refused whole.</summary>
-/// <param name="Write">Its place in the upload.</param>
-/// <param name="Row">The place, in the write, of the first row that was refused.</param>
+/// <summary>A rejected write, none of whose rows was changed.</summary>
+/// <param name="Write">The index of the write in the upload.</param>
+/// <param name="Row">The index, within the write, of the first rejected row.</param>
 /// <param name="Kind">Why.</param>
-/// <param name="Detail">Why, in a sentence; empty if the kind says all.</param>
+/// <param name="Detail">A message for people; empty if the kind is enough.</param>
 /// <param name="Columns">The columns that are in conflict.</param>
 public sealed record UploadRefusal(int Write, int Row, RefusalKind Kind, string Detail, ImmutableArray<string> Columns);
 
@@ -51,21 +51,21 @@ public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128
 
 /// <summary>How much of <see cref="SystemTables.Devices"/> one token may fill.</summary>
 /// <param name="Token">The token's name.</param>
-/// <param name="Devices">The most devices whose last upload came with it.</param>
-/// <param name="Bytes">The most bytes of their outcomes, beyond the first 512 of each.</param>
+/// <param name="Devices">The maximum number of devices whose last upload used this token.</param>
+/// <param name="Bytes">The maximum total bytes of their outcomes, not counting the first 512 of each.</param>
 public sealed record DeviceQuota(string Token, long Devices, long Bytes);
 
 /// <summary>A table that an upload writes.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Columns">Its columns; default if its rows are any JSON objects.</param>
-/// <param name="MakesKeys">Whether its keys are revisions, so that an upload can't make a row.</param>
+/// <param name="MakesKeys">Whether its keys are generated from revisions, so that an upload can't insert a row.</param>
 public sealed record UploadTable(string Name, ImmutableArray<TableColumn> Columns, bool MakesKeys = false);
 
 /// <summary>A change of one row.</summary>
-/// <param name="Table">The place of its table in the upload.</param>
+/// <param name="Table">The index of its table in the upload.</param>
 /// <param name="Key">The row's key.</param>
 /// <param name="Base">The row as the writer saw it, a JSON object; empty for an insert.</param>
-/// <param name="Value">What the writer made of it; empty for a delete.</param>
+/// <param name="Value">The row after the writer's change; empty for a delete.</param>
 /// <param name="Generated">The times and UUIDs for columns that the value lacks, a JSON object; or empty.</param>
 public sealed record UploadRow(
     int Table,
@@ -75,6 +75,6 @@ public sealed record UploadRow(
     ReadOnlyMemory<byte> Generated = default);
 
 /// <summary>Rows that change together or not at all.</summary>
-/// <param name="Wins">Whether it also replaces what its writer has not seen.</param>
-/// <param name="Rows">The rows, each once; none if the leader has refused the write.</param>
+/// <param name="Wins">Whether it also overwrites changes that the device has not seen.</param>
+/// <param name="Rows">The rows, each once; none if the leader has rejected the write.</param>
 public sealed record UploadedWrite(bool Wins, ImmutableArray<UploadRow> Rows);

@@ -1,14 +1,14 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Rows, as a condition asks for them.</summary>
+/// <summary>Read access to rows, for evaluating conditions.</summary>
 internal interface IRowLookup
 {
-    /// <summary>Where a row stands.</summary>
+    /// <summary>Reads a row's metadata.</summary>
     RowMetadata Look(string table, ReadOnlySpan<byte> key);
 
     /// <summary>Reads a row; null when there is none.</summary>
     Row? Find(string table, ReadOnlySpan<byte> key);
 
-    /// <summary>Goes through the rows of a range; nothing may be changed meanwhile.</summary>
+    /// <summary>Enumerates the rows of a range. The caller must not change rows meanwhile.</summary>
     IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true);
 }

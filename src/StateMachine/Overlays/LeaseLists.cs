@@ -1,21 +1,24 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Which rows a transaction listed with leases, and which no longer, over those that are stored.</summary>
+/// <summary>
+/// Each lease has a stored list of its rows. This class buffers a transaction's additions to those lists, and its
+/// removals from them.
+/// </summary>
 internal sealed class LeaseLists(IRowChanges rows)
 {
     private readonly SortedDictionary<long, SortedDictionary<RowId, bool>> _lists = [];
 
-    // How many rows more, or fewer, each lease has than is stored.
+    // The change in each lease's row count, relative to the store.
     private readonly Dictionary<long, long> _more = [];
 
-    /// <summary>What changed: which row, with which lease, whether it is listed now; in order.</summary>
+    /// <summary>The changes in order: the lease, the row, and whether the row is now listed.</summary>
     public IEnumerable<(long Lease, RowId Row, bool Listed)> Changes =>
         _lists.Count == 0 ? [] : _lists.SelectMany(list => list.Value.Select(row => (list.Key, row.Key, row.Value)));
 
-    /// <summary>The leases that rows were taken off, in order.</summary>
+    /// <summary>The leases that lost rows, in order.</summary>
     public long[] Left => _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
 
-    /// <summary>Lists a row with a lease, or no longer.</summary>
+    /// <summary>Adds a row to a lease's list, or removes it.</summary>
     public void Set(long lease, in RowId row, bool listed)
     {
         if (!_lists.TryGetValue(lease, out var list))
@@ -26,7 +29,7 @@ internal sealed class LeaseLists(IRowChanges rows)
         list[row] = listed;
     }
 
-    /// <summary>Takes a row from one lease to another; 0 is none.</summary>
+    /// <summary>Moves a row from one lease to another; 0 means none.</summary>
     public void Move(in RowId row, long from, long to)
     {
         if (from > 0)
@@ -42,7 +45,7 @@ internal sealed class LeaseLists(IRowChanges rows)
         }
     }
 
-    /// <summary>How many rows a lease has; the locks that it keeps besides count as far as they are stored.</summary>
+    /// <summary>The number of rows of a lease. Attached locks count only if they are already stored.</summary>
     public long CountOf(long lease) => rows.CountOfLease(lease) + _more.GetValueOrDefault(lease);
 
     /// <summary>The rows of a lease, in order.</summary>

@@ -1,11 +1,11 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Why an operation can't be done, and with it its transaction.</summary>
+/// <summary>Why an operation failed, which fails its whole transaction.</summary>
 internal abstract record OperationFailure
 {
-    /// <summary>What it needs is not there, or what it makes is beyond a limit.</summary>
+    /// <summary>Something that it needs is missing, or its result exceeds a limit.</summary>
     public sealed record Impossible(FailureKind Kind, string Detail) : OperationFailure;
 
-    /// <summary>It writes what a lock guards, without a fence of it.</summary>
+    /// <summary>It writes a guarded key without the lock's fence.</summary>
     public sealed record Guarded(string Lock) : OperationFailure;
 }

@@ -3,8 +3,8 @@ using System.Text;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What a transaction changed so far, over the rows as the entry's earlier transactions left them. Nothing is written
-/// before all of it has succeeded.
+/// The write buffer of one transaction. Reads see the buffered changes on top of the stored rows, which include the
+/// entry's earlier transactions. Nothing is written to the store until the whole transaction has succeeded.
 /// </summary>
 internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITransactionRows, IRowLookup
 {
@@ -24,31 +24,33 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>The changed rows, in the order in which they were first touched.</summary>
     public IEnumerable<OverlayRow> Changes => _touched.Where(row => row.IsChanged);
 
-    /// <summary>What was listed with leases, and what no longer.</summary>
+    /// <summary>The buffered changes to the leases' lists of rows.</summary>
     public LeaseLists Lists { get; } = new(rows);
 
     /// <summary>The oldest revision that can be read afterwards.</summary>
     public long Floor { get; private set; } = rows.Floor;
 
-    /// <summary>The lease that puts of this transaction share which ask for a new one; 0 when there is none yet.</summary>
+    /// <summary>The lease shared by this transaction's puts that request a new one; 0 if there is none yet.</summary>
     public long ImplicitLease { get; set; }
 
-    /// <summary>The lease that stays although its rows go as at its end; 0 for none.</summary>
+    /// <summary>
+    /// The lease that is being trimmed: its rows are removed as at its end, but it stays. 0 for none.
+    /// </summary>
     public long TrimmedLease { get; set; }
 
     /// <summary>The leases that may last longer than the records of their shared rows say; null for none.</summary>
     public SortedSet<long>? RenewedLeases { get; set; }
 
-    /// <summary>Whether <see cref="Revision"/> happens even when nothing is changed.</summary>
+    /// <summary>Whether <see cref="Revision"/> is created even if no row changes.</summary>
     public bool Raises { get; private set; }
 
     /// <summary>The records of subscriptions that are replaced, in order; null for none.</summary>
     public List<(string Name, ProgressPart Part, ProgressRecord? Record)>? Progress { get; set; }
 
-    /// <summary>Why the transaction can't be done; null as long as it can.</summary>
+    /// <summary>Why the transaction failed; null if it has not.</summary>
     public OperationFailure? Failure { get; private set; }
 
-    /// <summary>Where a row stands.</summary>
+    /// <summary>Reads a row's metadata.</summary>
     public RowMetadata Look(string table, ReadOnlySpan<byte> key) =>
         Own(table, key) is { } own ? own.Held : rows.Find(Utf8(table), key);
 
@@ -75,7 +77,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Walk(table, range)];
 
-    /// <summary>Counts the rows of a range without walking them; null when that can't be done.</summary>
+    /// <summary>Counts the rows of a range without scanning them; null if that is not possible.</summary>
     public long? CountAtOnce(string table, KeyRange range)
     {
         if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
@@ -88,7 +90,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             + own.Sum(static row => (row.Held.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
     }
 
-    /// <summary>Goes through the rows of a range; nothing may be changed meanwhile.</summary>
+    /// <summary>
+    /// Enumerates the rows of a range, merging stored and changed rows. The caller must not change rows meanwhile.
+    /// </summary>
     public IEnumerable<Row> Walk(string table, KeyRange range, bool descending = false, bool withValues = true)
     {
         if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
@@ -101,6 +105,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         var (hasStored, hasOwn) = (stored.Next(), own.MoveNext());
         while (hasStored || hasOwn)
         {
+            // Negative if the stored row comes next, positive if the changed row does, and 0 if both have the same key.
             var order = !hasOwn ? -1 : !hasStored ? 1 : stored.Key.SequenceCompareTo(own.Current.Id.Key) * (descending ? -1 : 1);
             if (order < 0)
             {
@@ -111,7 +116,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
                 yield return row;
             }
 
-            // A stored row that was changed shows as it is now.
+            // For equal keys both iterators advance, so the changed row hides the stored one.
             hasStored = order > 0 ? hasStored : stored.Next();
             hasOwn = order < 0 ? hasOwn : own.MoveNext();
         }
@@ -121,26 +126,27 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     {
         var row = Touch(table, key);
         var held = row.Held;
-        // However often it is written here, it gets one new version.
+        // A row gets only one new version, however often the transaction writes it.
         var after = held.Revision == Revision ? held : held.Written(Revision);
         Change(row, after with { Lease = lease });
         (row.ContentType, row.Value) = (contentType, rows.Hold(value));
         return after.Version;
     }
 
-    /// <summary>Gives another version to a row that was put in this transaction.</summary>
+    /// <summary>Overrides the version of a row that this transaction has put.</summary>
     public void SetVersion(string table, ReadOnlySpan<byte> key, long version)
     {
         var row = Touch(table, key);
         row.Held = row.Held with { Version = version };
     }
 
-    /// <summary>Gives another value to a row that was changed in this transaction.</summary>
+    /// <summary>Overrides the value of a row that this transaction has changed.</summary>
     public void SetValue(OverlayRow row, ReadOnlyMemory<byte> value) => row.Value = rows.Hold(value);
 
     public bool Delete(string table, ReadOnlySpan<byte> key)
     {
-        // Looked up once: the end of a lease removes many. Rows that are gone are not touched, because the order of the others is in the state hash.
+        // One lookup for each row, because ending a lease deletes many. An absent row must not be marked as touched,
+        // because the order of touched rows affects the state hash.
         var own = TableOf(table);
         var row = own.Find(key);
         if (row is null && rows.Find(own.Name, key) is { Exists: true } held)
@@ -170,15 +176,17 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         [.. Lists.RowsOf(lease).Select(row => new RowName(Encoding.UTF8.GetString(row.Table), row.Key))];
 
     /// <summary>Raises the floor, at most to the revision before this transaction.</summary>
-    /// <returns>The floor then.</returns>
+    /// <returns>The new floor.</returns>
     public long Compact(long revision)
     {
         Floor = Math.Max(Floor, Math.Min(revision, position.Revision));
         return Floor;
     }
 
-    /// <summary>Has a revision happen, and raises the floor to it. What happened already, or before the floor, stays as it is.</summary>
-    /// <returns>The floor then.</returns>
+    /// <summary>
+    /// Jumps ahead to a revision, and raises the floor to it. For a revision that already exists, this only compacts.
+    /// </summary>
+    /// <returns>The new floor.</returns>
     public long Raise(long revision)
     {
         if (revision <= position.Revision)

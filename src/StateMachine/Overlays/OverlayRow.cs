@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>A row that a transaction changed.</summary>
-/// <param name="id">Which.</param>
-/// <param name="before">Where it stood before.</param>
+/// <param name="id">The row's table and key.</param>
+/// <param name="before">The row's metadata before the transaction.</param>
 internal sealed class OverlayRow(RowId id, in RowMetadata before)
 {
     public static IComparer<OverlayRow> Order { get; } =
@@ -12,14 +12,14 @@ internal sealed class OverlayRow(RowId id, in RowMetadata before)
 
     public RowMetadata Before { get; } = before;
 
-    /// <summary>Where it stands now; nowhere when it was removed.</summary>
+    /// <summary>The row's current metadata; none if the row was removed.</summary>
     public RowMetadata Held { get; set; } = before;
 
     public string? ContentType { get; set; }
 
     public ReadOnlyMemory<byte> Value { get; set; }
 
-    /// <summary>Whether anything is left of what was done to it: a row made and removed again never was.</summary>
+    /// <summary>Whether the row has a net change. A row that was created and removed again has none.</summary>
     public bool IsChanged => Before.Exists || Held.Exists;
 
     public Row? ToRow(bool withValue = true) => !Held.Exists ? null : new Row(

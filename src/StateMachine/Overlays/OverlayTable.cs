@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>The rows of one table that a transaction touched: found by their keys, and in order once a range is asked for.</summary>
+/// <summary>
+/// The rows of one table that a transaction has touched. They are indexed by key, and also sorted once a range is
+/// requested.
+/// </summary>
 /// <param name="name">The table's name in UTF-8.</param>
 internal sealed class OverlayTable(byte[] name)
 {
@@ -21,9 +24,9 @@ internal sealed class OverlayTable(byte[] name)
         _inOrder?.Add(row);
     }
 
-    /// <summary>The rows from a key on and before another, in the order of their keys or the other way round.</summary>
-    /// <param name="start">The first key that may be there.</param>
-    /// <param name="end">The first that may not; empty for no bound.</param>
+    /// <summary>The rows of a range, in ascending or descending key order.</summary>
+    /// <param name="start">The inclusive start.</param>
+    /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="descending">Whether the last comes first.</param>
     public IEnumerable<OverlayRow> Between(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending)
     {
@@ -32,7 +35,7 @@ internal sealed class OverlayTable(byte[] name)
             return [];
         }
 
-        // Put in order when the first range asks, and kept so for the others.
+        // Sort at the first range request. Add maintains the order from then on.
         _inOrder ??= new SortedSet<OverlayRow>(_rows.Values, OverlayRow.Order);
         var first = Probe(start.ToArray());
         if (end.IsEmpty)
@@ -41,7 +44,7 @@ internal sealed class OverlayTable(byte[] name)
         }
 
         var last = Probe(end.ToArray());
-        // The view holds its upper bound, the range does not.
+        // The view includes its upper bound, but the range does not.
         return Turned(_inOrder.GetViewBetween(first, last), descending).Where(row => OverlayRow.Order.Compare(row, last) != 0);
     }
 

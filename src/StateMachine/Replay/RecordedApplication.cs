@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.StateMachine.Replay;
 
 /// <summary>
-/// Does again what a change log recorded: nothing is decided, and the rows, their history, the change log and the state
-/// hash come out as they were. For one thread.
+/// Replays the transactions that a change log recorded, as when a backup is restored. No condition is evaluated again,
+/// and the rows, their history, the change log and the state hash come out as in the original. Not thread-safe.
 /// </summary>
 internal sealed class RecordedApplication(IRowChanges rows)
 {
@@ -33,8 +33,10 @@ internal sealed class RecordedApplication(IRowChanges rows)
         _changes.Begin(before.StateHash, transaction.Revision, transaction.Term, transaction.Index, transaction.Time);
     }
 
-    /// <summary>A row was written.</summary>
-    /// <exception cref="HistoryMismatchException">It was inserted and is there, or updated and is not.</exception>
+    /// <summary>Replays an insert or an update.</summary>
+    /// <exception cref="HistoryMismatchException">
+    /// An inserted row already exists, or an updated row does not.
+    /// </exception>
     public void Write(
         ChangeOperation operation, in RowId row, in RecordedVersion version, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
@@ -57,8 +59,8 @@ internal sealed class RecordedApplication(IRowChanges rows)
         List(row, before, listed);
     }
 
-    /// <summary>A row was removed.</summary>
-    /// <exception cref="HistoryMismatchException">It is not there.</exception>
+    /// <summary>Replays a delete.</summary>
+    /// <exception cref="HistoryMismatchException">The row does not exist.</exception>
     public void Remove(in RowId row)
     {
         var found = Find(ChangeOperation.Delete, row);
@@ -73,7 +75,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
         List(row, before, []);
     }
 
-    /// <summary>The rows of a range were removed together.</summary>
+    /// <summary>Replays the clearing of a range.</summary>
     public void Clear(byte[] table, KeyRange range, TableSize size)
     {
         foreach (var (lease, row) in rows.LeasedRows(table, range))
@@ -104,7 +106,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
                 + $"{Encoding.UTF8.GetString(row.Table)} that is {(found.Exists ? "" : "not ")}there");
     }
 
-    /// <summary>The leases that a lock's row is listed with besides its own: its holder's, and those of all who wait.</summary>
+    /// <summary>The additional leases that a lock's row is listed with: those of its holder and its waiters.</summary>
     private static HashSet<long> ListedWith(in RowId row, ReadOnlySpan<byte> value)
     {
         if (value.IsEmpty || Encoding.UTF8.GetString(row.Table) != SystemTables.Locks)

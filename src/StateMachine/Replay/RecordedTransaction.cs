@@ -4,17 +4,20 @@ namespace RaftCluster.StateMachine.Replay;
 /// <param name="Revision">Its revision.</param>
 /// <param name="Term">The term of its log entry.</param>
 /// <param name="Index">The index of its log entry.</param>
-/// <param name="Time">When a leader took it up, in microseconds since 1970 (UTC).</param>
+/// <param name="Time">The leader's timestamp, in microseconds since 1970 (UTC).</param>
 public readonly record struct RecordedTransaction(long Revision, long Term, long Index, long Time);
 
 /// <summary>
-/// Which version of a row was written. It does not follow from what was there: a row that was removed and made again in one
-/// transaction begins anew.
+/// The metadata of a written row version. It can't be derived from the previous version, because a row that is removed
+/// and recreated in one transaction starts again at version 1.
 /// </summary>
-/// <param name="Created">The revision that made the row.</param>
+/// <param name="Created">The revision that created the row.</param>
 /// <param name="Version">How often it was written since.</param>
 /// <param name="Lease">The lease that it is on; 0 for none.</param>
 public readonly record struct RecordedVersion(long Created, long Version, long Lease);
 
-/// <summary>What was recorded does not continue what is there: the two are of different histories, or something is missing between them.</summary>
+/// <summary>
+/// The recorded transactions do not continue the store's history: they belong to a different history, or there is a
+/// gap.
+/// </summary>
 public sealed class HistoryMismatchException(string message) : Exception(message);

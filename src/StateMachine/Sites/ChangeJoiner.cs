@@ -1,14 +1,16 @@
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Makes lists of whole <see cref="SiteChange"/>s of a long list that was cut at any bytes.</summary>
+/// <summary>
+/// Reassembles complete <see cref="SiteChange"/>s from a list that arrives in chunks which are cut at arbitrary bytes.
+/// </summary>
 public sealed class ChangeJoiner
 {
     private ReadOnlyMemory<byte> _begun;
 
     /// <summary>Adds the next bytes.</summary>
     /// <param name="bytes">The bytes.</param>
-    /// <param name="isLast">Whether the list ends here. A change that is cut short then fails when it is read.</param>
-    /// <returns>The changes that are whole now.</returns>
+    /// <param name="isLast">Whether the list ends here. A truncated change then fails when it is read.</param>
+    /// <returns>The changes that are complete now.</returns>
     public ReadOnlyMemory<byte> Add(ReadOnlySpan<byte> bytes, bool isLast)
     {
         byte[] all = [.. _begun.Span, .. bytes];

@@ -3,12 +3,13 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Finds what merging by columns can't keep: a column or a member that two sites set, and a delete that met an update.</summary>
+/// <summary>
+/// Finds the writes that lose when two rows are merged by columns: where two sites set the same column or map member,
+/// or a delete meets an update. They are kept as lost versions.
+/// </summary>
 internal static class ColumnConflicts
 {
-    /// <summary>
-    /// The writes of one row that lose against writes of the other, which had not seen them, each with its winner.
-    /// </summary>
+    /// <summary>The writes of one row that lose against concurrent writes of the other, each with its winner.</summary>
     public static IEnumerable<(Stamp Lost, Stamp Winner)> LostBy(MergedRow one, MergedRow other)
     {
         if (!one.IsThere)
@@ -31,7 +32,7 @@ internal static class ColumnConflicts
                 case (_, { } its) when its.Rank != column.Rank && (one.IsBranched || other.IsBranched):
                     var (lost, winner) =
                         (column.LatestUnseen(one.Seen, other.Seen), its.LatestUnseen(other.Seen, one.Seen));
-                    // The time 1 is that of a default, which nobody wrote.
+                    // The time 1 marks a default, which no client wrote.
                     if (lost.Time > 1 && lost < winner)
                     {
                         yield return (lost, winner);
@@ -55,7 +56,7 @@ internal static class ColumnConflicts
             mine.Key < its.Key && !other.Seen.Has(mine.Key) && !mine.Value.Span.SequenceEqual(its.Value.Span);
     }
 
-    /// <summary>Whether a row still has something of a write that could lose.</summary>
+    /// <summary>Whether a row still has a value from a write that could lose.</summary>
     public static bool Shows(MergedRow row, Stamp write) =>
         row.Last == write || row.Columns.Values.Any(column => column switch
     {

@@ -4,31 +4,35 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>How many conflicts the rows of shared tables have. The thread that applies entries counts; any thread may read.</summary>
+/// <summary>
+/// Counts the conflicts in shared tables. The thread that applies entries updates it; any thread may read.
+/// </summary>
 public sealed class ConflictCounts
 {
     private readonly ConcurrentDictionary<string, long> _lost = new(StringComparer.Ordinal);
     private readonly long[] _found = new long[ConflictRules.Names.Count];
     private long _open;
 
-    /// <summary>Nothing of all that.</summary>
+    /// <summary>An instance without conflicts.</summary>
     public static ConflictCounts None { get; } = new();
 
-    /// <summary>Rows whose versions stand side by side.</summary>
+    /// <summary>The number of rows with concurrent versions.</summary>
     public long Open => Interlocked.Read(ref _open);
 
-    /// <summary>Versions that lost and are kept, by table.</summary>
+    /// <summary>The number of stored versions that lost, by table.</summary>
     public IReadOnlyDictionary<string, long> Lost => _lost;
 
     /// <summary>How many versions came into conflict since the store was opened.</summary>
     public long Found(ConflictRule rule) => Interlocked.Read(ref _found[(int)rule]);
 
-    /// <summary>Versions came into conflict.</summary>
+    /// <summary>Counts versions that came into conflict.</summary>
     internal void Add(ConflictRule rule, int versions) => Interlocked.Add(ref _found[(int)rule], versions);
 
-    /// <summary>A row of <see cref="SystemTables.Conflicts"/> came or went.</summary>
+    /// <summary>
+    /// Updates the counts for a row of <see cref="SystemTables.Conflicts"/> that was added or removed.
+    /// </summary>
     /// <param name="key">Its key.</param>
-    /// <param name="change">1 or -1; 0 for one that was written anew.</param>
+    /// <param name="change">1 or -1; 0 for one that was overwritten.</param>
     internal void Follow(ReadOnlySpan<byte> key, int change)
     {
         if (change == 0)

@@ -17,16 +17,18 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 public static class ConflictRecord
 {
-    /// <summary>Says that the versions of a row stand side by side.</summary>
+    /// <summary>Encodes the marker of a row with concurrent versions.</summary>
     public static byte[] Open(ReadOnlyMemory<byte> key) => Write(key, "open", lost: null, noted: 0);
 
-    /// <summary>Keeps a version that lost.</summary>
+    /// <summary>Encodes a version that lost.</summary>
     public static byte[] Lost(
         ReadOnlyMemory<byte> key, RowVersion lost, long noted, Seen? winners = null, ulong copiedFrom = 0) =>
         Write(key, "lost", lost, noted, winners, copiedFrom);
 
-    /// <summary>What the version of a record lost to: all other writes that the record has seen.</summary>
-    /// <remarks>One of them is of its own site if a writer there named what it replaces, and not this one.</remarks>
+    /// <summary>The writes that a lost version lost to: all other writes that its record has seen.</summary>
+    /// <remarks>
+    /// One of them is from its own site if a writer there resolved a conflict without naming this version.
+    /// </remarks>
     public static Seen WinnersOf(SharedRecord lost)
     {
         var (seen, stamp) = (lost.Versions.Seen, lost.Versions.Newest!.Stamp);
@@ -34,7 +36,8 @@ public static class ConflictRecord
     }
 
     /// <summary>
-    /// The winners of a kept version with further ones, the earliest of each origin; null when they add nothing.
+    /// Adds further winners to those of a stored version, keeping the earliest of each origin; null if they add
+    /// nothing.
     /// </summary>
     public static Seen? MoreWinners(SharedRecord kept, Seen further)
     {
@@ -45,8 +48,10 @@ public static class ConflictRecord
         return known.Origins.IsEmpty || all.Equals(known) ? null : all;
     }
 
-    /// <summary>Reads one: the row's key, and the version that lost. An open conflict has no version here.</summary>
-    /// <remarks>Its <see cref="SharedRecord.Sender"/> is the site from whose copy it came.</remarks>
+    /// <summary>
+    /// Reads a record: the row's key, and the version that lost. An open conflict has no version here.
+    /// </summary>
+    /// <remarks>Its <see cref="SharedRecord.Sender"/> is the site from whose table copy it came.</remarks>
     public static SharedRecord Read(ReadOnlyMemory<byte> stored)
     {
         using var json = JsonDocument.Parse(stored, new JsonDocumentOptions { MaxDepth = int.MaxValue });

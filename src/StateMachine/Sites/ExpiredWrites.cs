@@ -3,16 +3,20 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Brings back the writes of a row that expired at one site while another kept the row alive.</summary>
+/// <summary>
+/// Revives the writes of a shared row that expired at one site while another site kept the row alive.
+/// </summary>
 /// <remarks>
-/// The expiry of a merged row is a delete, and in other rows an expired version gives way to any other. The record
-/// still lists the deadlines at which those writes ended, and a write returns from a site that has a later deadline for
-/// it. A write that a record has seen and does not list is removed for good, and that wins every merge. So sites that
-/// keep no such lists come to the same rows.
+/// Expiry removes a write: in a merged row it is a delete, and in other rows an expired version yields to any other.
+/// But the record still lists the deadlines at which those writes expired, and a write returns if another site has a
+/// later deadline for it. A write that a record has seen and does not list is removed for good, which wins every merge.
+/// So sites that keep no such lists converge to the same rows.
 /// </remarks>
 internal static class ExpiredWrites
 {
-    /// <summary>Each outage can add one to a row that lives on. To drop one only removes that write for good.</summary>
+    /// <summary>
+    /// Each outage can add one to a row that stays alive. Dropping one only removes that write for good.
+    /// </summary>
     private const int MaximumListed = 16;
 
     /// <summary>The expired writes that a record lists.</summary>
@@ -50,8 +54,8 @@ internal static class ExpiredWrites
             : RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches.Concat(branches), row.Sums));
     }
 
-    /// <summary>Adds the writes that are expired once two records have merged.</summary>
-    /// <param name="expiries">Those of the merged row.</param>
+    /// <summary>Lists the writes that are expired after two records were merged.</summary>
+    /// <param name="expiries">The expiries of the merged row.</param>
     /// <param name="both">The merged row.</param>
     /// <param name="one">One record.</param>
     /// <param name="other">The other one.</param>
@@ -67,13 +71,13 @@ internal static class ExpiredWrites
         return List(expiries, expired, one.Expiries.With(other.Expiries));
     }
 
-    /// <summary>Adds the expired writes of a row after a local write. A delete or a new row has none.</summary>
+    /// <summary>Carries the listed writes over a local write. A delete or a new row has none.</summary>
     public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
         written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false }
             ? List(expiries, Of(before), before.Expiries)
             : expiries;
 
-    /// <summary>Adds the writes of a row that have just expired.</summary>
+    /// <summary>Lists the writes of a row that have just expired.</summary>
     public static Expiries AfterEnd(Expiries expiries, SharedRecord before) =>
         CanList(before.Versions) ? List(expiries, before.Expiries.Timed(), before.Expiries) : expiries;
 
@@ -82,7 +86,7 @@ internal static class ExpiredWrites
     private static bool Has(RowVersions row, Stamp write) =>
         row.Merged?.Writes.Contains(write) ?? row.Versions.Any(version => version.Stamp == write);
 
-    /// <summary>The listed writes, and an expired version that still stands for its row.</summary>
+    /// <summary>The listed writes, plus an expired version that remains as the row's tombstone.</summary>
     private static IEnumerable<Stamp> Ended(SharedRecord record) =>
         record.Versions is { Merged: null, Versions: [{ IsDelete: true } last] }
         && record.Expiries.Of(last.Stamp).IsTimed

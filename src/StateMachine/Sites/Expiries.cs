@@ -3,10 +3,13 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>When the versions of a shared row expire, by their stamps.</summary>
+/// <summary>
+/// An immutable map from the stamps of a shared row's versions to their <see cref="Expiry"/>. It is part of the row's
+/// record, and is merged between sites.
+/// </summary>
 /// <remarks>
-/// A version that has expired becomes a delete with the same stamp, and stays listed here. So every site may end it,
-/// and ends no other version by that.
+/// An expired version becomes a delete with the same stamp, and stays listed here. So every site may expire it, without
+/// affecting any other version.
 /// </remarks>
 public sealed class Expiries
 {
@@ -32,8 +35,8 @@ public sealed class Expiries
         _ => default,
     };
 
-    /// <summary>When the write that resolves a row expires.</summary>
-    /// <remarks>It lasts as long as the version whose value it takes, or else as the longest one.</remarks>
+    /// <summary>The expiry for the write that resolves a row's conflict.</summary>
+    /// <remarks>It lasts as long as the version whose value it takes, or else as the longest-lived one.</remarks>
     public Expiry OfResolution(RowVersions row, ReadOnlyMemory<byte> value)
     {
         if (row.Merged is not null)
@@ -46,11 +49,11 @@ public sealed class Expiries
         return OfLongest((taken.Count > 0 ? taken : live).Select(static version => version.Stamp));
     }
 
-    /// <summary>Whether a version is what an expiry left, and no delete of a client.</summary>
+    /// <summary>Whether a version is the tombstone of an expiry, rather than a client's delete.</summary>
     public bool HasEnded(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
     /// <summary>
-    /// The newest live version, if all are on one lease and it was kept alive beyond those that have ended.
+    /// The newest live version, if all versions are on one lease and it was kept alive beyond those that have expired.
     /// </summary>
     public RowVersion? KeptAlive(RowVersions row)
     {
@@ -62,41 +65,43 @@ public sealed class Expiries
             : null;
     }
 
-    /// <summary>Whether one version stays at least as long as another. A client's lease may last for ever.</summary>
+    /// <summary>Whether one version lasts at least as long as another. A client's lease may last forever.</summary>
     public bool Outlasts(in Stamp one, in Stamp other) =>
         Of(one).IsNever || Of(one).IsHeld
         || (!Of(other).IsNever && !Of(other).IsHeld && Of(one).Deadline >= Of(other).Deadline);
 
-    /// <summary>The same, with a version's expiry. A deadline only moves later, and never changes nothing.</summary>
+    /// <summary>
+    /// Returns a copy with a version's expiry. A deadline only moves later, and an expiry of never has no effect.
+    /// </summary>
     public Expiries With(in Stamp stamp, Expiry expiry) =>
         Expiry.Later(Of(stamp), expiry) == Of(stamp) ? this : new Expiries(_all.SetItem(stamp, expiry));
 
-    /// <summary>All that one of the two has.</summary>
+    /// <summary>The union of both, with the later deadline of each version.</summary>
     public Expiries With(Expiries other) =>
         other.IsEmpty ? this : other._all.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
 
-    /// <summary>The same, with an expiry for all that makes up the row which readers see.</summary>
+    /// <summary>Returns a copy with an expiry for all writes that make up the visible row.</summary>
     public Expiries WithRow(RowVersions row, Expiry expiry) => row.Merged is { } merged
         ? merged.Writes.Aggregate(this, (all, stamp) => all.With(stamp, expiry))
         : With(row.Newest!.Stamp, expiry);
 
-    /// <summary>The same without clients' leases, which older sites would take for deadlines.</summary>
+    /// <summary>Returns a copy without clients' leases, which older sites would mistake for deadlines.</summary>
     public Expiries WithoutHeld() => IsEmpty
         ? this
         : new Expiries(_all.RemoveRange(_all.Where(static one => one.Value.IsHeld).Select(static one => one.Key)));
 
-    /// <summary>The same, with each version at the latest deadline of its lease.</summary>
+    /// <summary>Returns a copy in which each version has the latest deadline of its lease.</summary>
     public Expiries AlignedByLease() =>
         _all.Aggregate(this, (all, one) => all.With(one.Key, LatestOfLease(one.Value)));
 
-    /// <summary>The same, with the versions on a lease at its new deadline.</summary>
+    /// <summary>Returns a copy in which the versions on a lease have its new deadline.</summary>
     /// <param name="lease">The lease.</param>
     /// <param name="except">The versions whose deadlines stay; null for none.</param>
     public Expiries RenewedTo(Expiry lease, IEnumerable<Stamp>? except = null) => _all
         .Where(one => one.Value.SharedId == lease.SharedId && except?.Contains(one.Key) != true)
         .Aggregate(this, (all, one) => all.With(one.Key, lease));
 
-    /// <summary>Those of the versions that a row has.</summary>
+    /// <summary>Keeps only the expiries of the versions that a row has.</summary>
     /// <remarks>
     /// A patch stays on the lease of the version that it replaces, so a concurrent keep-alive of that version counts.
     /// </remarks>
@@ -156,7 +161,7 @@ public sealed class Expiries
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
         var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
 
-        // Nobody knows whether a client's lease outlasts another expiry, so a row with both stays.
+        // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire.
         return expiries.Exists(one => one.IsNever || (longest.IsHeld && one != longest)) ? default : longest;
     }
 

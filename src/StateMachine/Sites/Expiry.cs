@@ -1,40 +1,47 @@
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>The time to live of a shared row's version, as it travels between sites. The default is never.</summary>
-/// <param name="Deadline">When the version ends, in microseconds since 1970.</param>
-/// <param name="TtlMs">The time to live that was written, in milliseconds. A keep-alive at any site grants it.</param>
-/// <param name="SharedId">Names the lease at all sites: see <see cref="Leases.LeaseRecord.SharedId"/>.</param>
+/// <summary>
+/// When a version of a shared row expires, in the form that is sent between sites. It is either a deadline, or a
+/// reference to a client's lease at one site. The default means never.
+/// </summary>
+/// <param name="Deadline">
+/// When the version expires, in microseconds since 1970. The highest values encode a site instead.
+/// </param>
+/// <param name="TtlMs">The TTL that was written, in milliseconds. A keep-alive at any site grants it again.</param>
+/// <param name="SharedId">Identifies the lease at all sites: see <see cref="Leases.LeaseRecord.SharedId"/>.</param>
 public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
 {
-    /// <summary>No deadline is later.</summary>
+    /// <summary>The maximum deadline.</summary>
     internal const long Latest = 100_000_000_000_000_000;
 
-    /// <summary>The deadlines from here to <see cref="Latest"/> are no times: each stands for a site.</summary>
+    /// <summary>
+    /// The deadlines from here to <see cref="Latest"/> are not times: each encodes the hash of a site's name.
+    /// </summary>
     private const long FirstHeld = Latest - (1L << 32);
 
     /// <summary>The expiry of a version that ended with a lease of its site. No keep-alive brings it back.</summary>
     internal static Expiry Final { get; } = new(Latest, Latest / 1000, SharedId: 1);
 
-    /// <summary>Whether the version stays.</summary>
+    /// <summary>Whether the version never expires.</summary>
     public bool IsNever => Deadline == 0;
 
     /// <summary>Whether the version is on a client's lease. Only the site of that lease knows when it ends.</summary>
     public bool IsHeld => Deadline is >= FirstHeld and < Latest;
 
-    /// <summary>Whether each site ends the version by its own clock.</summary>
+    /// <summary>Whether each site expires the version by its own clock.</summary>
     public bool IsTimed => Deadline is > 0 and < FirstHeld;
 
     /// <summary>If it <see cref="IsHeld"/>: the <see cref="SiteNames.HashOf"/> of the lease's site.</summary>
     public ulong Holder => (ulong)(Deadline - FirstHeld);
 
-    /// <summary>When the last term began.</summary>
+    /// <summary>When the lease was last renewed.</summary>
     internal long Renewed => Deadline - (1000 * TtlMs);
 
-    /// <summary>The expiry of the versions on a lease that a client of a site has made.</summary>
+    /// <summary>The expiry of the versions on a lease that a client of a site has created.</summary>
     internal static Expiry HeldBy(string site, long ttlMs, long sharedId) =>
         new(FirstHeld + (long)SiteNames.HashOf(site), ttlMs, sharedId);
 
-    /// <summary>The one with the later deadline. All sites break a tie alike.</summary>
+    /// <summary>The one with the later deadline. All sites break a tie the same way.</summary>
     internal static Expiry Later(Expiry one, Expiry other) =>
         (one.Deadline, one.SharedId, one.TtlMs).CompareTo((other.Deadline, other.SharedId, other.TtlMs)) >= 0
             ? one

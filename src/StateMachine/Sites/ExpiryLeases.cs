@@ -5,45 +5,49 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Counts the deadlines of shared rows with leases, as a put with a time to live does. Each site has its own.
+/// Maps the expiries of shared rows to local leases, and back. Each site enforces a replicated deadline with a lease of
+/// its own, as it does for a put with a TTL.
 /// </summary>
 /// <remarks>
-/// Rows on a lease that a client of another site has made are on a proxy lease here, which never runs out. So a write
-/// keeps them on that lease, and they can be found when their site is gone.
+/// A row on a client's lease at another site is on a proxy lease here, which never expires by itself. So a write keeps
+/// the row on that lease, and such rows can be found when their site is gone.
 /// </remarks>
 public static class ExpiryLeases
 {
-    /// <summary>The time that a proxy lease has left.</summary>
+    /// <summary>The remaining time of a proxy lease.</summary>
     public const long Unlimited = long.MaxValue;
 
     /// <summary>
-    /// The lowest id of a lease from another site. No revision is as high, and JavaScript still counts exactly there.
+    /// The lowest id of a lease from another site. No revision is as high, and JavaScript numbers are still exact
+    /// there.
     /// </summary>
     private const long FirstId = 1L << 52;
 
-    /// <summary>Proxy leases have ids of their own, so that finding them reads few others.</summary>
+    /// <summary>Proxy leases have their own range of ids, so that a scan for them reads few others.</summary>
     private const long FirstProxyId = FirstId + (FirstId / 2);
 
     /// <summary>
-    /// When the rows on a lease expire at all sites. A lease that a client made has <see cref="HeldBy"/> instead.
+    /// When the rows on a lease expire at all sites. For a lease that a client created, use <see cref="HeldBy"/>.
     /// </summary>
     public static Expiry ExpiryOf(long id, LeaseRecord lease) => lease.Implicit
         ? new Expiry(Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.Latest), lease.TtlMs, SharedIdOf(id, lease))
         : default;
 
-    /// <summary>The expiry that a row on a lease takes to the other sites.</summary>
+    /// <summary>The expiry that is sent to the other sites with a row on a lease.</summary>
     /// <remarks>
-    /// A lease without shared rows is kept alive outside the log. If it is there after its first deadline, its end is
-    /// unknown, and the other sites must wait until they hear of it.
+    /// A lease without shared rows is kept alive outside the log. If it still exists after its first deadline, its end
+    /// is unknown, and the other sites must wait to be told.
     /// </remarks>
     public static Expiry ExpiryOf(long id, LeaseRecord lease, long now) =>
         ExpiryOf(id, lease) is var expiry && (lease.SharedId != 0 || expiry.Deadline > now) ? expiry : default;
 
-    /// <summary>The expiry of the rows on a lease that a client of a site has made; never for other leases.</summary>
+    /// <summary>
+    /// The expiry of the rows on a lease that a client of a site has created; never for other leases.
+    /// </summary>
     public static Expiry HeldBy(string site, long id, LeaseRecord lease) =>
         lease.Implicit ? default : Expiry.HeldBy(site, lease.TtlMs, SharedIdOf(id, lease));
 
-    /// <summary>The proxy leases of a view, each with the revision that made it.</summary>
+    /// <summary>The proxy leases in a view, each with the revision that created it.</summary>
     public static IEnumerable<(long Id, long Created, Expiry Expiry)> Proxies(IRowReader view)
     {
         var keys = new KeyRange(LeaseRecord.KeyOf(FirstProxyId), LeaseRecord.KeyOf(FirstProxyId + (FirstId / 3)));
@@ -57,10 +61,10 @@ public static class ExpiryLeases
         }
     }
 
-    /// <summary>The milliseconds for which a leader must count a lease that other sites know.</summary>
+    /// <summary>The milliseconds that a leader must still give a lease that other sites know.</summary>
     /// <remarks>
     /// A site whose history is ahead of its clock sets deadlines in the far future, and moves them with each
-    /// keep-alive. So no deadline counts for more than a term from its arrival.
+    /// keep-alive. So no deadline counts for more than one TTL from its arrival.
     /// </remarks>
     internal static long TimeLeft(long id, LeaseRecord lease, long now)
     {
@@ -68,17 +72,19 @@ public static class ExpiryLeases
         return expiry.IsHeld ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
     }
 
-    /// <summary>As <see cref="HeldBy"/> for a lease of this site; never before the third rules.</summary>
+    /// <summary><see cref="HeldBy"/> for a lease of this site; never before version 3 of the rules.</summary>
     internal static Expiry HeldHere(Overlay rows, SharedTables shared, long id) =>
         shared.HasThirdRules && Find(rows, id) is { } lease ? HeldBy(shared.Name!, id, lease) : default;
 
-    /// <summary>The expiry that a row takes to the other sites, by the id of its lease, which is 0 for none.</summary>
+    /// <summary>
+    /// The expiry that is sent to the other sites with a row, by the id of its lease, which is 0 for none.
+    /// </summary>
     internal static Expiry ExpiryOf(Overlay rows, long id) =>
         Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
 
     /// <summary>
-    /// The same for a write of a row. A row that has the lease's deadline already keeps it when it is due: the lease
-    /// ends a little later, and a write without a deadline would make a merged row last for ever.
+    /// The expiry for a write of a row. A row that already has the lease's deadline keeps it even when it is due: the
+    /// lease ends a little later, and a write without a deadline would make a merged row last forever.
     /// </summary>
     /// <param name="rows">The rows.</param>
     /// <param name="shared">The shared tables.</param>
@@ -102,8 +108,8 @@ public static class ExpiryLeases
     }
 
     /// <summary>
-    /// The leases of a view whose deadlines travel with shared rows. Their keep-alives are in the log, so a new leader
-    /// knows when they end.
+    /// The leases in a view whose deadlines are replicated with shared rows. Their keep-alives are in the log, so a new
+    /// leader knows when they end.
     /// </summary>
     public static IEnumerable<(long Id, long Created, long Deadline)> Replicated(IRowReader view)
     {
@@ -128,7 +134,7 @@ public static class ExpiryLeases
         }
     }
 
-    /// <summary>Finds or makes this site's lease for an expiry, and lets it last until the deadline.</summary>
+    /// <summary>Finds or creates this site's lease for an expiry, and extends it to the deadline.</summary>
     /// <param name="rows">The rows.</param>
     /// <param name="expiry">The expiry.</param>
     /// <param name="present">The lease that the row is on; 0 for none.</param>
@@ -163,8 +169,8 @@ public static class ExpiryLeases
         }
     }
 
-    /// <summary>Lets a lease last until a deadline at least. It keeps its id and its rows.</summary>
-    /// <returns>False when the expiry is that of another lease.</returns>
+    /// <summary>Extends a lease to at least a deadline. It keeps its id and its rows.</summary>
+    /// <returns>False if the expiry belongs to another lease.</returns>
     internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
     {
         var known = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
@@ -180,7 +186,8 @@ public static class ExpiryLeases
 
         if (known.Deadline < expiry.Deadline)
         {
-            // The row is made anew, so an end that the leader has proposed for the old deadline misses it.
+            // The lease's row is recreated, so that an expiry which the leader has proposed for the old deadline misses
+            // it.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
             Make(rows, id, expiry);
         }
@@ -194,7 +201,7 @@ public static class ExpiryLeases
             ? LeaseRecord.Read(row.Value.Span)
             : null;
 
-    /// <summary>Whether a row went with its lease, which no writer is asked about.</summary>
+    /// <summary>Whether a row was removed by the end of its lease, rather than by a writer.</summary>
     internal static bool HasTaken(Overlay rows, OverlayRow row) =>
         !row.Held.Exists && row.Before.Lease > 0
         && (row.Before.Lease == rows.TrimmedLease
@@ -203,7 +210,9 @@ public static class ExpiryLeases
     private static void Make(Overlay rows, long id, Expiry expiry) => LeaseRules.Make(
         rows, id, new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.Renewed) { SharedId = expiry.SharedId });
 
-    /// <summary>Puts in one entry have the same time, so a deadline does not tell their leases apart.</summary>
+    /// <summary>
+    /// The id of a lease at all sites. A deadline is not enough, because all puts in one entry have the same time.
+    /// </summary>
     private static long SharedIdOf(long id, LeaseRecord lease)
     {
         if (lease.SharedId != 0)
@@ -217,12 +226,15 @@ public static class ExpiryLeases
         return Math.Max(2, (long)(XxHash3.HashToUInt64(bytes, seed: lease.TtlMs) >> 1));
     }
 
-    /// <summary>A row that is older than the sharing may have been kept alive outside the log.</summary>
+    /// <summary>
+    /// Whether a row's record has this deadline. A row from before the sharing may have been kept alive outside the
+    /// log.
+    /// </summary>
     private static bool Carries(IRowReader view, SharedTables shared, RowName row, long deadline)
     {
         if (shared.Find(row.Table) is null)
         {
-            // An open conflict is on the lease of a version beside its row.
+            // The record of an open conflict is on the lease of one of the row's concurrent versions.
             return row.Table == SystemTables.Conflicts;
         }
 

@@ -3,12 +3,19 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Checks and stamps what this cluster's clients write to shared tables.</summary>
+/// <summary>
+/// Validates and stamps the writes of this cluster's clients to shared tables, at the end of each transaction. Each
+/// written row gets a record in <c>$versions</c> with its stamp and version vector, which is what the other sites
+/// replicate.
+/// </summary>
 internal static class LocalWrites
 {
     private const int MostHeld = 8;
 
-    /// <summary>Finds out why a transaction can't be: another cluster alone writes a row, or a writer must choose from its versions.</summary>
+    /// <summary>
+    /// Why a transaction must fail: a row's home is another site, or a row has a conflict that the writer must resolve.
+    /// Null if it may proceed.
+    /// </summary>
     public static (FailureKind Kind, string Why)? Refuse(Overlay rows, SharedTables shared)
     {
         foreach (var row in rows.Changes)
@@ -36,7 +43,7 @@ internal static class LocalWrites
         var record = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key));
         if (record?.Revision == rows.Revision)
         {
-            // The writer said which versions it replaces.
+            // The writer has named the versions that it replaces.
             return null;
         }
 
@@ -73,11 +80,11 @@ internal static class LocalWrites
             var record = rows.Find(SystemTables.Versions, place);
             if (record?.Revision == rows.Revision)
             {
-                // A merge or an expiry wrote it, with its stamps.
+                // A merge or an expiry wrote it, and has stamped it already.
                 continue;
             }
 
-            // Versions may hold whole rows, so those of a long transaction are read again.
+            // Versions may contain complete rows, so only a few are cached, and the rest are read again.
             var before = VersionsBefore(rows, table, row, record);
             (written ??= []).Add((table, row, place, written.Count < MostHeld ? before : null));
             time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
@@ -88,7 +95,7 @@ internal static class LocalWrites
             var (table, row, place, held) = written[at];
             var before = held ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, place));
             var stamp = Stamp.At(time, shared.OriginIn(table));
-            // A stored row may have any time, also the last one.
+            // A stored row may have any time, even the maximum.
             Invariant.Holds(
                 SharedRows.LatestIn(before.Seen) is var latest && (time > latest || latest == long.MaxValue),
                 "a write is later than all that its site has seen of the row");
@@ -140,7 +147,7 @@ internal static class LocalWrites
 
         var merged = MergedWrites.Write(
             rows, shared, table, before, stamp, row.Held.Exists ? row.Value : (ReadOnlyMemory<byte>?)null);
-        // All sites have the row with the same bytes.
+        // Store the merged form, so that the row has the same bytes at all sites.
         rows.SetValue(row, merged.Newest!.Content);
         return merged;
     }

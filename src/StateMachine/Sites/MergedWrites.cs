@@ -5,19 +5,22 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>This cluster's writes of shared rows whose columns are merged.</summary>
+/// <summary>
+/// Applies a local write to a shared row whose columns are merged. It uses the form with branches only if all sites of
+/// the table can read it.
+/// </summary>
 internal static class MergedWrites
 {
-    /// <summary>The format of pages from which on a site reads rows with branches.</summary>
+    /// <summary>The first page format in which a site can read rows with branches.</summary>
     private const int PagesWithBranches = 2;
 
     /// <summary>Writes a row.</summary>
     /// <param name="rows">The rows.</param>
     /// <param name="shared">The shared tables.</param>
     /// <param name="table">The row's table.</param>
-    /// <param name="before">The row so far.</param>
-    /// <param name="stamp">The write.</param>
-    /// <param name="value">What the row becomes; null to remove it.</param>
+    /// <param name="before">The row before the write.</param>
+    /// <param name="stamp">The write's stamp.</param>
+    /// <param name="value">The new value; null to delete the row.</param>
     public static RowVersions Write(
         Overlay rows, SharedTables shared, SharedTable table, RowVersions before, in Stamp stamp,
         ReadOnlyMemory<byte>? value)
@@ -39,7 +42,7 @@ internal static class MergedWrites
         return RowVersions.Of(edit.End(head: default, mayBranch));
     }
 
-    /// <summary>The stamp under which a row that was just written is there, and expires.</summary>
+    /// <summary>The stamp that keeps a newly written row alive, and under which its expiry is listed.</summary>
     public static Stamp StampOf(RowVersions written) =>
         written.Merged is { Writes: [var only] } ? only : written.Newest!.Stamp;
 

@@ -4,15 +4,16 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Ends the versions of shared rows whose leases have ended, and moves the deadlines of those that are kept alive.
+/// Translates changes of leases into the records of shared rows: it expires the versions whose leases have ended, and
+/// moves the deadlines of those that are kept alive.
 /// </summary>
 internal static class RowExpiry
 {
-    /// <summary>Ends the versions that went with the leases of a transaction. All other versions stay.</summary>
+    /// <summary>Expires the versions whose leases ended in this transaction. All other versions stay.</summary>
     public static void EndAll(Overlay rows, SharedTables shared)
     {
         var taken = rows.Changes.Where(row => ExpiryLeases.HasTaken(rows, row)).ToList();
-        // Versions beside a row go first, or they would take its place for a moment.
+        // Older concurrent versions go first, or they would briefly become the row.
         foreach (var row in taken.Where(static row => row.Id.Table.AsSpan().SequenceEqual("$conflicts"u8)))
         {
             EndBeside(rows, shared, row.Id.Key);
@@ -27,7 +28,7 @@ internal static class RowExpiry
         }
     }
 
-    /// <summary>Lets the shared rows on a lease that a put has made expire a full term from now.</summary>
+    /// <summary>Extends the shared rows on a lease that a put has created to a full TTL from now.</summary>
     /// <returns>Whether there is such a lease.</returns>
     public static bool Renew(Overlay rows, SharedTables shared, long id)
     {
@@ -39,11 +40,12 @@ internal static class RowExpiry
         var expiry = ExpiryLeases.ExpiryOf(id, lease);
         if (expiry.IsHeld)
         {
-            // Only the site of a client's lease counts its time.
+            // Only the site of a client's lease tracks its time.
             return true;
         }
 
-        // The time of a history that was ahead stands still, and the other sites must notice the keep-alive.
+        // Always advance the deadline: the time of a history that was ahead stands still, and the other sites must
+        // notice the keep-alive.
         var earliest = shared.HasThirdRules ? expiry.Deadline + 1 : expiry.Deadline;
         var deadline = Math.Max(earliest, rows.Time + (1000 * lease.TtlMs));
         expiry = expiry with { Deadline = Math.Min(deadline, Expiry.Latest) };
@@ -52,7 +54,8 @@ internal static class RowExpiry
         {
             if (shared.Find(name) is { Columns: not null } table && rows.Find(name, key.Span) is { } row)
             {
-                // The expiry of a merged row is a delete, and only a write that it has not seen beats that.
+                // The expiry of a merged row is a delete, which only a concurrent write beats. So the keep-alive writes
+                // the row again.
                 var place = SharedRows.KeyOf(name, key.Span);
                 var before = SharedRows.Of(
                     key, rows.Find(SystemTables.Versions, place)?.Value, row.Value, table.BaseOrigin);
@@ -68,8 +71,8 @@ internal static class RowExpiry
     }
 
     /// <summary>
-    /// Gives the shared rows on the renewed leases of a transaction the deadlines of those. Only records travel, so a
-    /// lease that outlasted one would end its row later here than at the other sites.
+    /// Copies the deadlines of the leases that this transaction renewed into the records of their shared rows. Only
+    /// records are replicated, so otherwise a row would expire later here than at the other sites.
     /// </summary>
     public static void RenewRecords(Overlay rows, SharedTables shared)
     {
@@ -110,14 +113,14 @@ internal static class RowExpiry
             return true;
         }
 
-        // A write that has expired here keeps the deadline at which it did, or it could not come back.
+        // A write that has expired here keeps the deadline at which it did, or it could not be revived.
         var record = SharedRecord.Read(stored.Value);
         var renewed = known.RenewedTo(expiry, shared.HasThirdRules ? ExpiredWrites.Of(record) : null);
         if (!renewed.IsSame(known))
         {
             record = record with { Expiries = renewed };
 
-            // The versions that agree were told with the revision that found them.
+            // The agreeing versions were already sent with the revision that found them.
             SharedRows.Store(
                 rows, place, stored.Revision == rows.Revision ? record : record with { Agreed = [] }, record.Versions);
         }
@@ -135,7 +138,8 @@ internal static class RowExpiry
         var (versions, expiries) = (before.Versions, before.Expiries);
         if (table.Columns is not null)
         {
-            // A stamp claims all earlier writes of its site. The clock's would claim those that a set-back site has lost.
+            // A stamp supersedes all earlier writes of its site. One with the clock's time would also supersede those
+            // that a rolled-back site has lost.
             var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.OriginIn(table));
             versions = MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
@@ -163,7 +167,10 @@ internal static class RowExpiry
         }
     }
 
-    /// <summary>The row of an open conflict is on the lease of the first of the older versions to expire.</summary>
+    /// <summary>
+    /// Expires an older concurrent version. The record of an open conflict is on the lease of the first of them to
+    /// expire.
+    /// </summary>
     private static void EndBeside(Overlay rows, SharedTables shared, byte[] place)
     {
         if (shared.Find(Encoding.UTF8.GetString(place, 0, Array.IndexOf(place, (byte)0))) is not { } table

@@ -3,10 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Which cluster alone writes the rows of a table, by how their keys begin.</summary>
+/// <summary>Maps the keys of a shared table to their homes (the one site that may write each), by key prefix.</summary>
 internal sealed class RowHomes
 {
-    // The longest beginnings first: the first that fits a key counts.
+    // Longest prefixes first: the first that matches a key wins.
     private readonly (byte[] Prefix, string Site)[] _homes;
 
     private RowHomes((byte[], string)[] homes) => _homes = homes;
@@ -18,7 +18,7 @@ internal sealed class RowHomes
             .OrderByDescending(static one => one.Item1.Length)])
         : null;
 
-    /// <summary>The cluster that writes a row.</summary>
+    /// <summary>The home of a row; null if no prefix matches.</summary>
     public string? SiteOf(ReadOnlySpan<byte> key)
     {
         foreach (var (prefix, site) in _homes)

@@ -2,18 +2,20 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Keeps the versions of a shared row that lost.</summary>
+/// <summary>
+/// Stores the versions of one shared row that lost a conflict, in <c>$conflicts</c>, so that they can still be read.
+/// </summary>
 /// <remarks>
-/// A site that was cut off tells its writes one by one, and each loses here in its turn. Its writer replaced all but
-/// the last itself. So a lost version notes what it lost to, and goes when a write replaces it that had seen no such
-/// winner.
+/// A site that was cut off sends its writes one by one, and each loses here in turn, although its writer had itself
+/// replaced all but the last. So a lost version records what it lost to, and is dropped when a write replaces it that
+/// had not seen any of those winners.
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
-    /// <summary>Keeps a version that lost, here or at another site.</summary>
+    /// <summary>Stores a version that lost, here or at another site.</summary>
     /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null when they are unknown.</param>
-    /// <param name="copiedFrom">The id of the site from whose copy of the table it comes; 0 for none.</param>
+    /// <param name="copiedFrom">The id of the site from whose table copy it comes; 0 for none.</param>
     public void Keep(RowVersion lost, Seen? winners = null, ulong copiedFrom = 0)
     {
         (winners, copiedFrom) = shared.HasSecondRules ? (winners, copiedFrom) : (null, 0UL);
@@ -32,12 +34,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     }
 
     /// <summary>
-    /// Keeps a version that has just lost at another site, unless this site is done with it. So a version that was
-    /// dropped here does not come back. The site that wrote a merged row knows better: here a later loss may have stood
-    /// for it.
+    /// Stores a version that has just lost at another site, unless this site has already moved past it, so that a
+    /// version that was dropped here does not return. For a merged row, the site that wrote the version is always
+    /// believed, because here a later loss may have represented it.
     /// </summary>
     /// <param name="told">The version.</param>
-    /// <param name="sender">The id of the site that tells of it.</param>
+    /// <param name="sender">The id of the site that sent it.</param>
     public void Follow(SharedRecord told, ulong sender)
     {
         var lost = told.Versions.Newest!;
@@ -63,10 +65,11 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <summary>
     /// Drops the lost versions that the writer of <paramref name="theirs"/> replaced before it knew that they lost.
     /// </summary>
-    /// <param name="mine">The row here.</param>
+    /// <param name="mine">The local row.</param>
     /// <param name="theirs">The row at the other site.</param>
-    /// <param name="losesAgain">Whether a later write of a merged row loses, whose value has all of the earlier
-    /// ones.</param>
+    /// <param name="losesAgain">
+    /// For a merged row: whether a later write loses too, whose value includes the earlier ones.
+    /// </param>
     public void DropReplaced(RowVersions mine, SharedRecord theirs, Func<Stamp, bool>? losesAgain = null)
     {
         var seen = theirs.Versions.Seen;
@@ -84,8 +87,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <summary>Drops a lost version that its writer's site had replaced.</summary>
     public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, PlaceOf(stamp));
 
-    /// <summary>Whether a row has seen a write, and has nothing of it any more.</summary>
-    /// <remarks>An expired version gives way without being kept as lost, so its site is not done with it.</remarks>
+    /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>
+    /// <remarks>An expired version yields without being stored as lost, so its site has not moved past it.</remarks>
     private bool IsPast(SharedRecord row, Stamp write) => row.Versions.Seen.Has(write)
         && (row.Versions.Merged is { } merged
             ? !ColumnConflicts.Shows(merged, write)
@@ -95,7 +98,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private byte[] PlaceOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
     /// <summary>
-    /// The lost versions that a next write can have replaced: the last write of each origin, here or for its writer.
+    /// The lost versions that an incoming write may have replaced: the last write of each origin, as known here or to
+    /// its writer.
     /// </summary>
     private List<SharedRecord> Recent(RowVersions mine, RowVersions theirs)
     {
@@ -109,7 +113,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var own = key;
         if (table.Columns is not null)
         {
-            // Writes of other columns may have come since.
+            // Writes of other columns may have happened since.
             var losses = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(table.Name, key.Span), 0]);
             kept.Add(rows.Walk(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }

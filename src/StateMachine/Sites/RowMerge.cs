@@ -4,12 +4,18 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Merges versions into a row of a shared table. All sites end with the same row, in whatever order and however often versions come.</summary>
+/// <summary>
+/// Merges another site's versions of one row into a shared table. Version vectors decide which versions are replaced
+/// and which are concurrent, and the table's conflict rule decides among the concurrent ones. The merge is commutative
+/// and idempotent, so all sites end with the same row, in whatever order and however often versions arrive.
+/// </summary>
 internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
     private RowLosses Losses => new(rows, shared, table, key);
 
-    /// <summary>Merges versions of another site, or does a write that says which versions it replaces.</summary>
+    /// <summary>
+    /// Merges versions from another site, or applies a local write that names the versions it replaces.
+    /// </summary>
     /// <param name="rows">The rows.</param>
     /// <param name="table">The table's name.</param>
     /// <param name="theirs">The versions.</param>
@@ -20,7 +26,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     {
         if (shared.Find(table) is not { } found)
         {
-            // The sharing was ended while this came.
+            // The sharing ended while this change was in flight.
             return false;
         }
 
@@ -51,10 +57,24 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             Losses.DropReplaced(mine, theirs);
         }
 
-        var both = theirs.IsWrite ? Resolve(mine, theirs.Versions)
-            : table.Columns is { } columns ? MergeColumns(stored, theirs, columns, expiries)
-            : mine.Newest is null ? MergeWithForgotten(theirs.Versions)
-            : MergeVersions(stored, theirs, ref expiries);
+        RowVersions both;
+        if (theirs.IsWrite)
+        {
+            both = Resolve(mine, theirs.Versions);
+        }
+        else if (table.Columns is { } columns)
+        {
+            both = MergeColumns(stored, theirs, columns, expiries);
+        }
+        else if (mine.Newest is null)
+        {
+            both = MergeWithForgotten(theirs.Versions);
+        }
+        else
+        {
+            both = MergeVersions(stored, theirs, ref expiries);
+        }
+
         if (shared.HasSecondRules && theirs.IsWrite && theirs.Versions.Newest is { IsDelete: false } written)
         {
             expiries = expiries.With(MergedWrites.StampOf(both), known.OfResolution(mine, written.Content));
@@ -85,7 +105,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
         if (shared.HasThirdRules && !theirs.IsWrite)
         {
-            // A keep-alive also counts for the patches that it has not seen.
+            // A keep-alive also applies to concurrent patches.
             expiries = both.Merged is null ? expiries : expiries.AlignedByLease();
             expiries = ExpiredWrites.AfterMerge(expiries, both, stored, theirs);
         }
@@ -116,20 +136,20 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var lease = keepsLease ? present : ExpiryLeases.At(rows, expiries.OfRow(both), present);
         if (lease != present || !both.Versions.SequenceEqual(mine.Versions))
         {
-            // A version that only stands beside the row gives it a new revision, too: If-Match must notice it.
-            // A slice would keep all other versions in memory until the transaction ends.
+            // A new concurrent version gives the row a new revision too, because If-Match must notice it. The content
+            // is copied, because a slice would keep all other versions in memory until the transaction ends.
             rows.Put(table.Name, key.Span, SystemTables.ContentType, newest.Content.ToArray(), lease);
         }
 
         return true;
     }
 
-    /// <summary>Whether the row stays on a lease that a client has made here.</summary>
-    /// <param name="mine">The row so far.</param>
+    /// <summary>Whether the row stays on a lease that a client has created here.</summary>
+    /// <param name="mine">The row before the merge.</param>
     /// <param name="both">The merged row.</param>
-    /// <param name="before">The expiry of the row so far.</param>
-    /// <param name="after">That of the merged row.</param>
-    /// <param name="held">The expiry that names the row's lease; never if there is none such.</param>
+    /// <param name="before">The expiry before the merge.</param>
+    /// <param name="after">The expiry of the merged row.</param>
+    /// <param name="held">The expiry that names the row's client lease; never if it has none.</param>
     private bool StaysOnLease(RowVersions mine, RowVersions both, Expiry before, Expiry after, Expiry held)
     {
         if (held.IsNever)
@@ -149,8 +169,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return isSameWrite;
         }
 
-        // Other sites keep their copies when a sharing ends, without the lease. If they went on sharing, theirs still
-        // has the stamp of this site.
+        // When a sharing ends, the other sites keep their rows, without the lease. If they continued sharing, their row
+        // still has this site's stamp.
         var (isOld, own) = (SharedRows.IsBeforeSharing(mine.Newest.Stamp), shared.Origin);
         bool IsCopy(Stamp write) =>
             SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, own));
@@ -166,8 +186,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     /// <summary>
-    /// Each of two sites may have ended or replaced all that the other has left. Unless it was kept alive, the row is
-    /// gone then, and the newest version stands for that. If they counted again, a replaced value could come back.
+    /// Merges the versions, and handles an empty result: each site may have expired or replaced all that the other has
+    /// left. Unless it was kept alive, the row is then gone, and the newest version becomes its tombstone. If the
+    /// versions counted again, a replaced value could return.
     /// </summary>
     private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs, ref Expiries expiries)
     {
@@ -180,7 +201,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var all = RowVersions.Of(both.Seen, [.. mine.Versions.Versions, .. theirs.Versions.Versions]);
         if (!table.Rule.KeepsAll())
         {
-            // No other rule drops a version that ends, so the rule decides.
+            // No other rule drops a version that expires, so the table's rule decides.
             return all;
         }
 
@@ -203,13 +224,16 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var seen = mine.Newest is null ? table.Forgotten(rows) : mine.Seen;
         var time = Math.Max(rows.Time, SharedRows.LatestIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
-        // The context only chooses among the versions here. Added to what was seen, it could swallow writes that nobody has read.
+        // The context only selects among the local versions. Adding it to the version vector could discard writes that
+        // no client has read.
         return table.Columns is not null
             ? MergedWrites.Write(rows, shared, table, mine, written.Stamp, SharedRows.ValueOf(written))
             : RowVersions.Of(seen, mine.Versions.Where(version => !write.Seen.Has(version.Stamp)).Append(written));
     }
 
-    /// <summary>A row that is older than the sharing has its deadline in its lease alone.</summary>
+    /// <summary>
+    /// The expiries of a stored row. A row from before the sharing has its deadline only in its lease.
+    /// </summary>
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
         if (!shared.HasSecondRules || stored.Versions.Newest is not { } newest
@@ -223,7 +247,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             .WithRow(stored.Versions, ExpiryLeases.HeldHere(rows, shared, lease));
     }
 
-    /// <summary>A restored site may still have a row whose tombstone all sites have forgotten. The row gets a new one, which tells that site.</summary>
+    /// <summary>
+    /// Merges into a row without a record. A restored site may still have a row whose tombstone all sites have
+    /// forgotten. Such a row gets a new tombstone, which is replicated to that site.
+    /// </summary>
     private RowVersions MergeWithForgotten(RowVersions theirs)
     {
         var forgotten = table.Forgotten(rows);
@@ -242,8 +269,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             Losses.Keep(version);
         }
 
-        // The record stands for the forgotten one. If it had seen less, later versions of the row would come back, and
-        // its delete would pass for a writer who replaced a lost version without knowing of the winner.
+        // The new record represents the forgotten one. With a smaller version vector, later versions of the row would
+        // return, and its delete would look like a writer who replaced a lost version without knowing of the winner.
         var seen = shared.HasSecondRules ? theirs.Seen.With(forgotten) : theirs.Seen;
         var left = RowVersions.Of(seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
         var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.OriginIn(table));
@@ -285,18 +312,21 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     {
         if (!one.IsThere && !expiries.Of(one.Last).IsNever)
         {
-            // An expiry that a write has beaten is nobody's loss.
+            // An expiry that loses to a write is no lost version.
             return [];
         }
 
-        // A lost version is the whole row, so the latest of an origin stands for its earlier ones.
+        // A lost version holds the complete row, so the latest of each origin represents its earlier ones.
         var losses = ColumnConflicts.LostBy(one, other);
         return shared.HasSecondRules
             ? [.. losses.OrderByDescending(static loss => loss.Lost).DistinctBy(static loss => loss.Lost.Origin)]
             : [.. losses];
     }
 
-    /// <summary>Drops the versions that lose by the table's rule. Writers who agree are in no conflict.</summary>
+    /// <summary>
+    /// Applies the table's rule to concurrent versions, and drops those that lose. Versions with the same value are no
+    /// conflict.
+    /// </summary>
     /// <returns>The row, and its <see cref="SharedRecord.Agreed"/>.</returns>
     private (RowVersions Row, ImmutableArray<Stamp> Agreed) Decide(
         RowVersions before, RowVersions both, Expiries expiries)
@@ -312,7 +342,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return (RowVersions.Of(both.Seen, standing.Count > 0 ? standing : [different[0]]), []);
         }
 
-        // A version wins by its stamp also when it has expired, so it does not matter when the sites meet.
+        // A version wins by its stamp even if it has expired, so the result does not depend on when the sites connect.
         foreach (var lost in different.Skip(1).Where(version => !expiries.HasEnded(version)))
         {
             Losses.Keep(lost, Seen.Nothing.With(different[0].Stamp));

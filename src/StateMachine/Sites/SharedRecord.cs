@@ -6,20 +6,24 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// What is kept beside a row of a shared table, in <see cref="SystemTables.Versions"/>, and told to the other sites. All numbers are little-endian.
+/// The replication metadata of one row of a shared table: its versions, version vector and expiries. It is stored in
+/// <see cref="SystemTables.Versions"/>, and sent to the other sites. All numbers are little-endian.
 /// <code>
 /// record   = format:u8 (1; 2 with a sender; 3 with expiries too; 4 with all three), [sender:u64], [expiries],
 ///            [agreed], key length:u16, key, versions (to the end, see <see cref="CopyRecord"/>)
 /// expiries = count:u16, (time:i64, origin:u64, deadline:i64, ttl:i64, shared id:i64) × count
 /// agreed   = count:u16, (time:i64, origin:u64) × count
 /// </code>
-/// As it is kept, the newest version has no content: that is the row itself.
+/// In the stored form, the newest version has no content, because the row itself holds it.
 /// </summary>
 /// <param name="Key">The row's key.</param>
-/// <param name="Versions">The versions, and what was seen of the row's writes.</param>
+/// <param name="Versions">The versions, and their version vector.</param>
 public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions)
 {
-    /// <summary>The origin of a version that is stamped where it is applied: it replaces what the record has seen.</summary>
+    /// <summary>
+    /// The origin of a version that gets its stamp only when it is applied. It replaces the versions in the record's
+    /// version vector.
+    /// </summary>
     public const ulong Unstamped = ulong.MaxValue;
 
     private const byte Format = 1;
@@ -30,16 +34,20 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>When its versions expire.</summary>
     public Expiries Expiries { get; init; } = Expiries.None;
 
-    /// <summary>The site that sent exactly these versions, and needn't be told of them; 0 for none.</summary>
+    /// <summary>
+    /// The site that sent exactly these versions, so that they need not be sent back to it; 0 for none.
+    /// </summary>
     public ulong Sender { get; init; }
 
     /// <summary>
-    /// The versions that this merge dropped because a later one has the same value. A site that met the writes in
-    /// another order may keep them as lost ones, so it is told to drop them. No page has this member itself.
+    /// The versions that this merge dropped because a later one has the same value. A site that got the writes in
+    /// another order may have stored them as lost, so it is told to drop them. This member itself is never sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
-    /// <summary>Whether it only says that the row was removed. A row whose columns are merged keeps more than that.</summary>
+    /// <summary>
+    /// Whether it only records that the row was deleted. A row with merged columns keeps more than that.
+    /// </summary>
     public bool IsTombstone => Versions is { Merged: null, Versions: [{ IsDelete: true }] };
 
     private bool HasValue => Versions.Versions.Any(static version => !version.IsDelete);
@@ -97,23 +105,23 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         return writer.End();
     }
 
-    /// <summary>Whether it is a client's write that says what it replaces, and has no stamp yet.</summary>
+    /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
     public bool IsWrite => Versions.Newest is { Stamp.Origin: Unstamped };
 
-    /// <summary>A write that replaces exactly what its writer was shown.</summary>
+    /// <summary>Builds a write that replaces exactly the versions that its client has read.</summary>
     /// <param name="key">The row's key.</param>
-    /// <param name="seen">What the writer was shown.</param>
-    /// <param name="value">What the row becomes; null to remove it.</param>
+    /// <param name="seen">The version vector that the client has read.</param>
+    /// <param name="value">The new value; null to delete the row.</param>
     public static SharedRecord Resolve(ReadOnlyMemory<byte> key, Seen seen, ReadOnlyMemory<byte>? value) =>
         new(key, RowVersions.Of(seen, [new RowVersion(Stamp.At(1, Unstamped), value is null, value ?? default)]));
 
-    /// <summary>Writes it as it is kept beside the row.</summary>
+    /// <summary>Writes it in the stored form.</summary>
     public byte[] ToStored() => Versions.Merged is null && Versions.Newest is { Content.IsEmpty: false }
         ? (this with { Versions = Versions.WithContent(default) }).ToArray()
         : ToArray();
 
     /// <summary>Reads one, without its sender.</summary>
-    /// <exception cref="InvariantException">It is none.</exception>
+    /// <exception cref="InvariantException">The record is malformed.</exception>
     public static SharedRecord Read(ReadOnlyMemory<byte> record)
     {
         var reader = new SpanReader(record.Span, "shared record");
@@ -132,7 +140,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         return new SharedRecord(key, versions) { Expiries = expiries, Agreed = agreed };
     }
 
-    /// <summary>Brings its versions together with those of another record of the row.</summary>
+    /// <summary>Merges its versions with those of another record of the row.</summary>
     /// <param name="other">The other record.</param>
     /// <param name="revives">Whether <see cref="ExpiredWrites"/> return.</param>
     public RowVersions MergeVersions(SharedRecord other, bool revives) =>
@@ -140,8 +148,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>
     /// Whether the row has expired here with writes that another record has not seen, and that record adds only a later
-    /// deadline. The row must not return yet: a write over it would replace those writes unread. The other site sends
-    /// the row again once it has them.
+    /// deadline. The row must not be revived yet, because a write over it would replace those writes unread. The other
+    /// site sends the row again once it has them.
     /// </summary>
     public bool AwaitsItsWrites(SharedRecord other)
     {
@@ -161,19 +169,19 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         || !ExpiredWrites.AfterMerge(Expiries.With(other.Expiries).For(Versions), Versions, this, other)
             .IsSame(Expiries);
 
-    /// <summary>Gives the newest version the content that stands in the row.</summary>
+    /// <summary>Fills the newest version with the row's value.</summary>
     /// <param name="value">The row's value; null when there is none.</param>
     public SharedRecord With(ReadOnlyMemory<byte>? value) => Versions.Merged is null && Versions.Newest is { IsDelete: false } && value is { } content
         ? this with { Versions = Versions.WithContent(content) }
         : this;
 
-    /// <summary>When the first of the versions beside the row expires.</summary>
+    /// <summary>The earliest expiry among the concurrent versions other than the newest.</summary>
     internal Expiry FirstExpiryBeside() => Expiries.IsEmpty
         ? default
         : Versions.Versions.Skip(1).Select(one => Expiries.Of(one.Stamp)).Where(static one => !one.IsNever)
             .DefaultIfEmpty().MinBy(static one => one.Deadline);
 
-    /// <summary>A version that expired here is there again if another site has kept it alive meanwhile.</summary>
+    /// <summary>The versions, with one that expired here revived if another site has kept it alive meanwhile.</summary>
     private RowVersions RenewedBy(SharedRecord other, bool revives)
     {
         var row = revives ? ExpiredWrites.Revive(this, other) : Versions;

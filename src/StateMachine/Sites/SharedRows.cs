@@ -7,40 +7,42 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Finds and stores the versions of rows that several clusters share.</summary>
+/// <summary>
+/// Reads and writes the metadata of shared rows. Each row has a <see cref="SharedRecord"/> in <c>$versions</c>, and its
+/// open conflict and lost versions are in <c>$conflicts</c>. Both are keyed by the table's name and the row's key. A
+/// row without a record is from before the table was shared.
+/// </summary>
 public static class SharedRows
 {
-    /// <summary>The key of this cluster's own row among the sites. No site can be called so.</summary>
+    /// <summary>The key of this cluster's own row in <c>$sites</c>. It is no valid site name.</summary>
     internal static ReadOnlySpan<byte> Own => "$own"u8;
 
-    /// <summary>Rows that are older than the sharing have this time, so that any later write wins.</summary>
+    /// <summary>Rows from before the sharing have this time, so that any later write wins.</summary>
     private const long BeforeSharing = 1;
 
-    /// <summary>The longest part of a key that stands in a record's own key as it is.</summary>
+    /// <summary>A row key is used verbatim up to this length. A longer one is cut, and its hash is appended.</summary>
     private const int LongestPlain = 800;
 
-    /// <summary>How long a stamp is behind a place: a NUL, the time, a hyphen and the origin.</summary>
+    /// <summary>The length of the stamp that follows a record key: a NUL, the time, a hyphen and the origin.</summary>
     private const int StampLength = 1 + 19 + 1 + 16;
 
-    /// <summary>The key under which something is kept beside a row: records of one table stand together, in the order of its keys.</summary>
+    /// <summary>The key of a row's record. The records of one table are adjacent, in the order of its keys.</summary>
     public static byte[] KeyOf(string table, ReadOnlySpan<byte> key) =>
         [.. Encoding.UTF8.GetBytes(table), 0, .. key.Length <= LongestPlain ? key : [.. key[..LongestPlain], .. SHA256.HashData(key)]];
 
-    /// <summary>The keys of what is kept beside the rows of a table.</summary>
+    /// <summary>The range of the record keys of a table.</summary>
     public static KeyRange KeysOf(string table) => KeyRange.Prefix(KeyOf(table, [])) with { Start = KeyOf(table, [0]) };
 
     /// <summary>All versions of a row in a read view.</summary>
     /// <param name="rows">The view.</param>
     /// <param name="table">The table.</param>
     /// <param name="key">The row's key.</param>
-    /// <param name="revision">The revision to look at.</param>
-    /// <param name="baseOrigin">The origin of the table's rows that are older than the sharing.</param>
+    /// <param name="revision">The revision to read at.</param>
+    /// <param name="baseOrigin">The origin of the table's rows from before the sharing.</param>
     public static SharedRecord Read(IRowReader rows, string table, ReadOnlyMemory<byte> key, long revision, ulong baseOrigin) => Of(
         key, rows.Get(SystemTables.Versions, KeyOf(table, key.Span), revision)?.Value, rows.Get(table, key.Span, revision)?.Value, baseOrigin);
 
-    /// <summary>
-    /// Whether this site keeps its rows by <see cref="SharedTables.HasSecondRules"/>, in a read view.
-    /// </summary>
+    /// <summary>Reads <see cref="SharedTables.HasSecondRules"/> from a read view.</summary>
     public static bool HasSecondRules(IRowReader rows)
     {
         var shared = new SharedTables();
@@ -48,7 +50,7 @@ public static class SharedRows
         return shared.HasSecondRules;
     }
 
-    /// <summary>All that the forgotten tombstones of a table had seen, in a read view.</summary>
+    /// <summary>The combined version vector of a table's forgotten tombstones, in a read view.</summary>
     public static Seen Forgotten(IRowReader rows, string table, long revision) =>
         CopyRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
 
@@ -58,11 +60,16 @@ public static class SharedRows
         : value is { } old ? new SharedRecord(key, RowVersions.Of(Seen.Nothing, [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]))
         : new SharedRecord(key, RowVersions.None);
 
-    /// <summary>Whether a key of <see cref="SystemTables.Conflicts"/> is of a version that lost, and not of a row with several.</summary>
+    /// <summary>
+    /// Whether a key of <see cref="SystemTables.Conflicts"/> is that of a lost version, rather than of an open
+    /// conflict.
+    /// </summary>
     public static bool IsLost(ReadOnlySpan<byte> key) =>
         key.Length > StampLength && key[^StampLength] == 0 && key.IndexOf((byte)0) < key.Length - StampLength;
 
-    /// <summary>The key of a version that lost: behind its row's own, so that all that is known of a row stands together.</summary>
+    /// <summary>
+    /// The key of a lost version: its row's record key and its stamp, so that all entries of a row are adjacent.
+    /// </summary>
     public static byte[] LostKey(string table, ReadOnlySpan<byte> key, in Stamp stamp) =>
         [.. KeyOf(table, key), 0, .. Encoding.ASCII.GetBytes(string.Create(NumberFormatInfo.InvariantInfo, $"{stamp.Time:d19}-{stamp.Origin:x16}"))];
 
@@ -78,10 +85,10 @@ public static class SharedRows
         return latest;
     }
 
-    /// <summary>Whether a stamp is that of a row which is older than the sharing.</summary>
+    /// <summary>Whether a stamp is that of a row from before the sharing.</summary>
     internal static bool IsBeforeSharing(Stamp stamp) => stamp.Time == BeforeSharing;
 
-    /// <summary>A row by its columns; one that is older than the sharing was written at once.</summary>
+    /// <summary>A row in its merged-columns form. One from before the sharing counts as written at once.</summary>
     internal static MergedRow InColumns(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
         row.Merged ?? (row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None);
 
@@ -103,8 +110,8 @@ public static class SharedRows
         }
     }
 
-    /// <summary>Keeps a version that lost.</summary>
-    /// <returns>False when it was kept already.</returns>
+    /// <summary>Stores a version that lost.</summary>
+    /// <returns>False if it was stored already.</returns>
     internal static bool KeepLost(
         Overlay rows, string table, ReadOnlyMemory<byte> key, RowVersion lost, Seen? winners = null,
         ulong copiedFrom = 0)

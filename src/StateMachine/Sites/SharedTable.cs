@@ -8,7 +8,7 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>The part of a shared table's definition that applying entries needs.</summary>
+/// <summary>The part of a shared table's definition that the state machine needs to apply entries.</summary>
 /// <param name="name">The table's name.</param>
 internal sealed class SharedTable(string name)
 {
@@ -21,20 +21,20 @@ internal sealed class SharedTable(string name)
     /// <summary>The rules of its columns; null unless they are merged.</summary>
     public IReadOnlyDictionary<string, ColumnRule>? Columns { get; private init; }
 
-    /// <summary>All its columns where they are merged, with what older rows show in them.</summary>
+    /// <summary>All its columns, if they are merged, each with the value that older rows show in it.</summary>
     public IReadOnlyDictionary<string, ColumnForm> Forms { get; private init; } =
         ImmutableDictionary<string, ColumnForm>.Empty;
 
     /// <summary>The names of the sites that share it.</summary>
     public ImmutableArray<string> Sites { get; private init; } = [];
 
-    /// <summary>The sites that write its rows; null when all do.</summary>
+    /// <summary>The homes of its rows; null if all sites may write.</summary>
     public RowHomes? Homes { get; private init; }
 
-    /// <summary>Whether this site must hear the others before it writes the rows whose home it is.</summary>
+    /// <summary>Whether this site must catch up with the others before it writes the rows whose home it is.</summary>
     public bool IsHeld { get; private init; }
 
-    /// <summary>The origin of rows that are older than the sharing.</summary>
+    /// <summary>The origin of the rows from before the sharing.</summary>
     public ulong BaseOrigin { get; private init; }
 
     /// <summary>Reads a stored definition; null when it is empty, or of a table that is not shared.</summary>
@@ -69,7 +69,9 @@ internal sealed class SharedTable(string name)
         };
     }
 
-    /// <summary>All that the forgotten tombstones had seen. This one vector stands for them, in every row without a record.</summary>
+    /// <summary>
+    /// The combined version vector of the forgotten tombstones. It replaces them for every row without a record.
+    /// </summary>
     public Seen Forgotten(Overlay rows) =>
         _forgotten ??= CopyRecord.Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default).Seen;
 

@@ -4,7 +4,10 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Which tables are shared with other clusters, as their definitions say, and by which id these know this one: rows of system tables.</summary>
+/// <summary>
+/// The state machine's cache of which tables are shared with other sites, and of this site's name and origin (its id in
+/// stamps). It is updated whenever their rows in the system tables change.
+/// </summary>
 internal sealed class SharedTables
 {
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
@@ -19,22 +22,23 @@ internal sealed class SharedTables
     /// <summary>The name of this cluster's site; null before it has one.</summary>
     public string? Name => _name;
 
-    /// <summary>The id of this cluster, or the spare origin that stands for it; 0 before it has one.</summary>
+    /// <summary>The id of this site, or the spare origin that temporarily replaces it; 0 before it has one.</summary>
     public ulong Origin { get; private set; }
 
     /// <summary>
-    /// Whether expiry belongs to versions, and lost versions note their winners. An entry of format
-    /// <see cref="EntryFormats.OfSharedExpiry"/> turns that on, so older entries keep their effect.
+    /// Whether version 2 of the merge rules applies: expiry belongs to versions, and lost versions record their
+    /// winners. An entry of format <see cref="EntryFormats.OfSharedExpiry"/> turns that on, so older entries keep their
+    /// effect.
     /// </summary>
     public bool HasSecondRules { get; private set; }
 
     /// <summary>
-    /// Whether versions name clients' leases, and rows list their <see cref="ExpiredWrites"/>. An entry of
-    /// format <see cref="EntryFormats.OfHeldVersions"/> turns that on.
+    /// Whether version 3 of the merge rules applies: versions name clients' leases, and rows list their
+    /// <see cref="ExpiredWrites"/>. An entry of format <see cref="EntryFormats.OfHeldVersions"/> turns that on.
     /// </summary>
     public bool HasThirdRules { get; private set; }
 
-    /// <summary>Whether any table is written at one site alone. Safe from any thread.</summary>
+    /// <summary>Whether any table has homes. Safe to read from any thread.</summary>
     public bool HasHomes { get; private set; }
 
     /// <summary>A table; null when it is not shared.</summary>
@@ -54,12 +58,12 @@ internal sealed class SharedTables
 
     /// <summary>The origin in the stamps of this cluster's writes of a table.</summary>
     /// <remarks>
-    /// A stamp claims all earlier writes of the row with its origin, and a site forgets those when it stops sharing.
-    /// So each sharing has another origin. The upper half stays, since it stands for the site's name.
+    /// A stamp supersedes all earlier writes of the row with its origin, and a site forgets those when it stops
+    /// sharing. So each sharing uses a different origin. The upper half stays, because it identifies the site's name.
     /// </remarks>
     public ulong OriginIn(SharedTable table) => HasSecondRules ? Origin ^ (uint)table.BaseOrigin : Origin;
 
-    /// <summary>Says why this cluster may not write a row that has a home; null when it may.</summary>
+    /// <summary>Why this site may not write a row that has a home; null if it may.</summary>
     public string? RefuseElsewhere(SharedTable table, ReadOnlySpan<byte> key) => table.Homes?.SiteOf(key) switch
     {
         { } site when site != _name =>
@@ -70,7 +74,7 @@ internal sealed class SharedTables
         _ => null,
     };
 
-    /// <summary>A table's definition was written, or removed.</summary>
+    /// <summary>Updates the cache for a table definition that was written or removed.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="definition">The definition; empty for none.</param>
     public void FollowTable(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition)
@@ -85,7 +89,7 @@ internal sealed class SharedTables
         HasHomes = _tables.Values.Any(static one => one.Homes is not null);
     }
 
-    /// <summary>A row of <see cref="SystemTables.Sites"/> was written, or removed.</summary>
+    /// <summary>Updates the cache for a row of <see cref="SystemTables.Sites"/> that was written or removed.</summary>
     public void FollowSite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {
         if (!key.SequenceEqual(SharedRows.Own))

@@ -16,34 +16,38 @@ public enum SiteChangeKind : byte
     /// <summary>The record has one version that lost.</summary>
     Lost = 2,
 
-    /// <summary>The record is a tombstone that all sites have. A cluster's own leader says so, never another site.</summary>
+    /// <summary>
+    /// The record is a tombstone that all sites have, and is forgotten. Only a cluster's own leader issues this, never
+    /// another site.
+    /// </summary>
     Forget = 3,
 
     /// <summary>
-    /// As <see cref="Lost"/>, but in the order of the other site's log. It stands only in a cluster's own entries.
+    /// Like <see cref="Lost"/>, but in the order of the other site's log. It occurs only in a cluster's own entries.
     /// </summary>
     JustLost = 75,
 
     /// <summary>
-    /// The record has all that another site's forgotten tombstones had seen. It stands only in a cluster's own entries.
+    /// The record has the version vector of another site's forgotten tombstones. It occurs only in a cluster's own
+    /// entries.
     /// </summary>
     Forgotten = 76,
 
     /// <summary>
-    /// The record has the stamp of a lost version that a writer had replaced before it knew of that, or with which a
-    /// later version agrees.
+    /// The record has the stamp of a lost version to drop: a writer had replaced it before knowing that it lost, or a
+    /// later version has the same value.
     /// </summary>
     Replaced = 77,
 
     /// <summary>
-    /// As <see cref="Lost"/>, but the other site has copied it from a third one. It comes behind the row that has seen
-    /// it, so that row does not show that this site is done with it.
+    /// Like <see cref="Lost"/>, but the other site has copied it from a third one. It arrives after the row that has
+    /// seen it, so that row is no evidence that this site has moved past it.
     /// </summary>
     CopiedLost = 78,
 }
 
 /// <summary>
-/// One item of what a site tells another. All numbers are little-endian.
+/// One item in the list of changes that a site sends to another. All numbers are little-endian.
 /// <code>
 /// change = kind:u8, table length:u8, table, record length:u32, record
 /// </code>
@@ -72,7 +76,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     }
 
     /// <summary>Reads a list. The records are slices of it.</summary>
-    /// <exception cref="InvariantException">It is none.</exception>
+    /// <exception cref="InvariantException">The list is malformed.</exception>
     public static IEnumerable<SiteChange> ReadAll(ReadOnlyMemory<byte> list)
     {
         var table = "";
@@ -82,7 +86,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
         }
     }
 
-    /// <summary>The length of the whole changes with which a part of a list begins.</summary>
+    /// <summary>The length of the complete changes at the start of a chunk of a list.</summary>
     internal static int LengthOfWhole(ReadOnlySpan<byte> part)
     {
         var rest = part;

@@ -5,7 +5,9 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Finds the names of sites by the origins in the stamps of their writes.</summary>
+/// <summary>
+/// Maps the origins in stamps to the names of sites. The upper half of an origin is a hash of its site's name.
+/// </summary>
 public sealed class SiteNames
 {
     private readonly List<string> _names = [];
@@ -44,10 +46,10 @@ public sealed class SiteNames
         return found;
     }
 
-    /// <summary>Whether an origin is one of this site.</summary>
+    /// <summary>Whether an origin belongs to this site.</summary>
     public bool IsOwn(ulong origin) => _own is not null && origin >> 32 == HashOf(_own);
 
-    /// <summary>A site's name; the id for one that is known no longer.</summary>
+    /// <summary>A site's name; the origin in hexadecimal if the site is no longer known.</summary>
     public string Of(ulong origin) =>
         _names.Find(name => origin >> 32 == HashOf(name)) ?? origin.ToString("x16", NumberFormatInfo.InvariantInfo);
 }

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Finds the sites that wrote the changes of shared rows, in one read view.</summary>
+/// <summary>Determines which site wrote each change of a shared row, from the row's records in one read view.</summary>
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
@@ -37,7 +37,10 @@ internal sealed class WritingSites(IRowReader rows)
             : OriginOf(SharedRecord.Read(earlier.Value), after));
     }
 
-    /// <summary>The origin of what has arrived or ended. The row's newest version may be an earlier arrival.</summary>
+    /// <summary>
+    /// The origin of the version that has arrived or expired in this change. The row's newest version may have arrived
+    /// earlier.
+    /// </summary>
     private static ulong OriginOf(SharedRecord earlier, SharedRecord record)
     {
         var before = earlier.Versions;
@@ -60,7 +63,7 @@ internal sealed class WritingSites(IRowReader rows)
         }
         else if (record.Expiries.HasEnded(after.Newest!))
         {
-            // Each site ends a merged row by a delete of its own, and all must name the same site.
+            // Each site expires a merged row with its own delete, and all must report the same site.
             return before.Newest!.Stamp.Origin;
         }
 
@@ -68,7 +71,7 @@ internal sealed class WritingSites(IRowReader rows)
         return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
     }
 
-    /// <summary>The same for a row that had no record: it is new, or older than the sharing.</summary>
+    /// <summary>The origin for a row that had no record, because it is new or from before the sharing.</summary>
     private static ulong OriginOfFirstRecord(SharedRecord record, SiteNames names)
     {
         var after = record.Versions;

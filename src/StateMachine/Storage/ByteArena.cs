@@ -1,6 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Memory for what lives as long as one entry's application, taken piece by piece and given back at once.</summary>
+/// <summary>
+/// An arena allocator for memory that is needed while one entry is applied, and is then freed at once.
+/// </summary>
 internal sealed class ByteArena
 {
     private const int ChunkLength = 64 << 10;
@@ -9,12 +11,12 @@ internal sealed class ByteArena
     private byte[] _chunk = new byte[ChunkLength];
     private int _used;
 
-    /// <summary>Takes a piece, its content undefined.</summary>
+    /// <summary>Allocates uninitialized memory.</summary>
     public Memory<byte> Take(int length)
     {
         if (length > _chunk.Length - _used)
         {
-            // Pieces taken before keep the old chunk alive for as long as they are needed.
+            // Earlier allocations keep the old chunk alive for as long as they are referenced.
             _chunk = GC.AllocateUninitializedArray<byte>((int)Math.Min(
                 Array.MaxLength, Math.Max((long)length, 2L * _chunk.Length)));
             _used = 0;
@@ -25,7 +27,7 @@ internal sealed class ByteArena
         return piece;
     }
 
-    /// <summary>Gives all pieces back: their memory is used again.</summary>
+    /// <summary>Frees all allocations, so that their memory is reused.</summary>
     public void Reset()
     {
         _used = 0;

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Reads records of the change log, one revision after the other. A reader that keeps up wants one or two, and a cursor searches every
-/// new file before it shows the first. So the first few are looked up by their keys.
+/// Reads the records of consecutive revisions from the change log. The first few are fetched by key, and the rest with
+/// a cursor: a reader that keeps up needs only one or two, and opening a cursor searches every new file.
 /// </summary>
 internal sealed class ChangeRecords(ReadView view) : IDisposable
 {
@@ -25,7 +25,10 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         }
     }
 
-    /// <summary>Goes to the first revision, or to the one behind the last; false when it has no record.</summary>
+    /// <summary>
+    /// Moves to a revision; false if it has no record. After the first call, each revision must follow the previous
+    /// one.
+    /// </summary>
     public bool MoveTo(long revision)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);

@@ -3,8 +3,8 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Walks the change log in a view. The records stay where RocksDB has them; a version is found by its revision with
-/// one lookup when it is the row's present one, and by <see cref="HistoryLookup"/> when it is not.
+/// Iterates over the change log of a view, without copying the records out of RocksDB. A row's current version takes
+/// one lookup; older versions are found by <see cref="HistoryLookup"/>.
 /// </summary>
 internal sealed class ChangeWalk : IChangeWalk
 {
@@ -21,16 +21,17 @@ internal sealed class ChangeWalk : IChangeWalk
     private WritingSites? _sites;
     private byte[] _end = [];
 
-    // The rows that were removed together where the walk stands, behind which of them it begins, and where the next change is then.
+    // While a cleared range is expanded into deletes: its rows, the key after which to resume, and the offset of the
+    // change after the range.
     private ClearedRows? _cleared;
     private ReadOnlyMemory<byte> _after;
     private int _behind;
     private byte[]? _wantedTable;
     private KeyRange _wantedKeys = KeyRange.All;
 
-    /// <summary>Opens a walk.</summary>
-    /// <param name="view">The view to walk in.</param>
-    /// <param name="from">Where it begins: not before the view's floor.</param>
+    /// <summary>Opens the iterator.</summary>
+    /// <param name="view">The view to read.</param>
+    /// <param name="from">The start position, not before the view's floor.</param>
     public ChangeWalk(ReadView view, ChangePlace from)
     {
         _view = view;
@@ -91,7 +92,7 @@ internal sealed class ChangeWalk : IChangeWalk
             Weigh(record);
         }
 
-        // Only the first transaction of a walk may be gone on with in its middle.
+        // Only the iterator's first transaction can be resumed in the middle.
         _next = _started || _next == 0 ? record.Offset : _next;
         _started = true;
         _expected++;
@@ -148,8 +149,8 @@ internal sealed class ChangeWalk : IChangeWalk
             return null;
         }
 
-        // Most often it is not the present version: this change, or a later one, has superseded it.
-        // What was removed together with others may stand where it stood.
+        // Try the history first, because the version has usually moved there. A row of a cleared range may still be in
+        // its original place.
         var row = _history.FindReplaced(StoredKey, _previous, Revision) ? Superseded() : Present(_previous, out _);
         Invariant.Holds(
             row is not null || Revision <= _view.Floor, "a version that a change superseded is kept as long as the change");
@@ -219,7 +220,9 @@ internal sealed class ChangeWalk : IChangeWalk
         _cleared = null;
     }
 
-    /// <summary>Counts each row that was removed together with others.</summary>
+    /// <summary>
+    /// Recomputes <see cref="Count"/> and <see cref="Length"/>, counting each row of a cleared range.
+    /// </summary>
     private void Weigh(ChangeReader record)
     {
         (Count, var length) = (0, (long)Length);

@@ -3,12 +3,13 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The past of a range shortly after a revision: the change log says which rows were changed since, and each is looked up. That costs
-/// as much as was written since, however much history there is.
+/// Finds the old versions of a range's rows for a recent revision. It collects from the change log which rows have
+/// changed since, and looks each up in the history. The cost depends on the writes since that revision, not on the size
+/// of the history.
 /// </summary>
 internal sealed class ChangedRows : IPastRows
 {
-    /// <summary>Of more changes than this, history is walked instead.</summary>
+    /// <summary>With more changes than this, the history is scanned instead.</summary>
     private const int MostChanges = 16_384;
 
     private readonly HistoryLookup _history;
@@ -26,7 +27,7 @@ internal sealed class ChangedRows : IPastRows
     /// <inheritdoc/>
     public ReadOnlySpan<byte> Value => _history.Value;
 
-    /// <summary>Opens it; null when too much was changed since.</summary>
+    /// <summary>Returns null if too much has changed since the revision, or if part of the range was cleared.</summary>
     /// <inheritdoc cref="HistoryWalk(ReadView, ReadOnlySpan{byte}, ReadOnlySpan{byte}, long, bool)"/>
     public static ChangedRows? TryOpen(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
     {

@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Rows that were removed together (<see cref="Clearing"/>) and stand in <see cref="Family.Rows"/> yet, until <see cref="Settlement"/> has
-/// moved them. In <see cref="Family.Meta"/>:
+/// A range whose rows a <see cref="Clearing"/> has removed at once. They remain in <see cref="Family.Rows"/>, hidden from
+/// readers, until <see cref="Settlement"/> has moved them to the history. It is stored in <see cref="Family.Meta"/>:
 /// <code>
 /// key    = "cleared:", revision:u64 (big-endian)
 /// record = format:u8 (1), from, to, next, each length:u16 and a row's key with its table, bytes:i64
@@ -10,9 +10,9 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <param name="Revision">The revision that removed them.</param>
 /// <param name="From">The first row key.</param>
-/// <param name="To">The first row key that is beyond.</param>
-/// <param name="Next">None is left before this row key.</param>
-/// <param name="Bytes">How many bytes of keys and values they were together.</param>
+/// <param name="To">The exclusive end, as a row key.</param>
+/// <param name="Next">The row key from which rows remain to be moved.</param>
+/// <param name="Bytes">The total bytes of their keys and values.</param>
 internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[] Next, long Bytes)
 {
     private const byte Format = 1;
@@ -44,12 +44,12 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
         return new ClearedRange(MetaRecords.RevisionOfCleared(key), from, to, next, bytes);
     }
 
-    /// <summary>Whether a row that was written at a revision was removed with these.</summary>
+    /// <summary>Whether this clearing removed the version of a row that was written at a revision.</summary>
     public bool Has(ReadOnlySpan<byte> rowKey, long written) =>
         written < Revision && rowKey.SequenceCompareTo(From) >= 0 && rowKey.SequenceCompareTo(To) < 0;
 }
 
-/// <summary>All of them, in the order of their revisions. It never changes.</summary>
+/// <summary>An immutable list of the cleared ranges whose rows are still in place, in revision order.</summary>
 internal sealed class ClearedRanges
 {
     public static readonly ClearedRanges None = new([]);
@@ -64,7 +64,7 @@ internal sealed class ClearedRanges
 
     public ClearedRange? Oldest => _ranges is [var oldest, ..] ? oldest : null;
 
-    /// <summary>Reads those of a store.</summary>
+    /// <summary>Reads the cleared ranges of a store.</summary>
     public static ClearedRanges Read(Database database)
     {
         var ranges = new List<ClearedRange>();
@@ -78,7 +78,10 @@ internal sealed class ClearedRanges
         return ranges.Count == 0 ? None : new ClearedRanges([.. ranges]);
     }
 
-    /// <summary>The revision that removed a version that stands in <see cref="Family.Rows"/>; 0 when it is the row's present one.</summary>
+    /// <summary>
+    /// The revision that cleared a version which is still in <see cref="Family.Rows"/>; 0 if the version is the row's
+    /// current one.
+    /// </summary>
     /// <param name="rowKey">The row's key, with its table.</param>
     /// <param name="written">The revision that wrote the version.</param>
     /// <param name="at">As of this revision.</param>
@@ -104,7 +107,7 @@ internal sealed class ClearedRanges
 
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);
 
-    /// <summary>The oldest has come further, or to its end.</summary>
+    /// <summary>Replaces the oldest range after progress, or removes it if <paramref name="range"/> is null.</summary>
     public ClearedRanges WithOldest(ClearedRange? range) =>
         range is not null ? new([range, .. _ranges[1..]]) : _ranges.Length == 1 ? None : new(_ranges[1..]);
 }

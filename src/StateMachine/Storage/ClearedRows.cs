@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Goes through the rows that were removed together, in the order of their keys: those that stand in <see cref="Family.Rows"/> yet, and those
-/// that history has by now.
+/// Iterates in key order over the rows of a cleared range. It merges those that are still in <see cref="Family.Rows"/>
+/// with those that have moved to the history.
 /// </summary>
 internal sealed class ClearedRows : IDisposable
 {
@@ -20,7 +20,7 @@ internal sealed class ClearedRows : IDisposable
     /// <summary>Opens it.</summary>
     /// <param name="view">The view to read in.</param>
     /// <param name="from">The first row key.</param>
-    /// <param name="to">The first row key that is beyond.</param>
+    /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision that removed them.</param>
     public ClearedRows(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision)
     {

@@ -13,7 +13,7 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
     private bool _started;
     private bool _stands;
 
-    /// <summary>What the keys of the row's versions share; valid until the next move.</summary>
+    /// <summary>The key prefix that all versions of the current row share; valid until the next move.</summary>
     public ReadOnlySpan<byte> Group => _sought.AsSpan(0, _group);
 
     /// <summary>The revision of the row's last version; 0 when that was dropped.</summary>
@@ -62,7 +62,8 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
         }
         else if (IsInGroup)
         {
-            // Steps would also pass over every version that the sweep has removed. No version has revision 0.
+            // Seek, because stepping would have to skip every version that the sweep has removed. No version has
+            // revision 0.
             _stands = history.AtOrAfter(KeyOf(0));
         }
     }

@@ -23,7 +23,7 @@ internal sealed class CountBlock
     /// <summary>1 when the key was added, -1 when it was removed.</summary>
     public int Delta { get; private set; }
 
-    /// <summary>Goes before the first key of a block.</summary>
+    /// <summary>Loads a block, and stops before its first key.</summary>
     /// <returns>The sum of the earlier blocks.</returns>
     public long Load(ReadOnlySpan<byte> block)
     {
@@ -33,7 +33,7 @@ internal sealed class CountBlock
         return BinaryPrimitives.ReadInt64LittleEndian(block);
     }
 
-    /// <summary>Moves to the next key; false behind the block's last.</summary>
+    /// <summary>Moves to the next key; false after the block's last.</summary>
     public bool Next()
     {
         if (_offset >= _length)

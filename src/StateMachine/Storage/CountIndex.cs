@@ -4,28 +4,32 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Keeps the runs by which <see cref="CountQuery"/> counts a range without its rows. It follows the change log, beside
-/// the thread that applies, so a write pays nothing for it. Some thousand changes become a run, and eight runs of one
-/// level become one of the next. The shorter runs stay for old revisions, until the floor has passed them.
+/// Maintains the index with which <see cref="CountQuery"/> counts a range without reading its rows. The index consists
+/// of runs: sorted lists of the keys that a span of revisions added or removed. It is built from the change log, off
+/// the applying thread, so it does not slow down writes. A few thousand changes form a run, and eight runs of one level
+/// merge into one of the next; the shorter runs stay for old revisions until the floor passes them.
 /// </summary>
 /// <remarks>
-/// The runs follow from the history alone. So an older version may write to the store, and a crash may lose the newest
-/// runs. For one thread at a time.
+/// The runs are derived from the history alone, so it is harmless if an older version writes to the store, or a crash
+/// loses the newest runs. For one thread at a time.
 /// </remarks>
 internal sealed class CountIndex
 {
     private const int MergedAtOnce = 8;
 
-    /// <summary>The runs below the floor become one when one in so many of their keys is cancelled.</summary>
+    /// <summary>
+    /// The runs below the floor are merged once at least one in this many of their keys is cancelled.
+    /// </summary>
     private const int CancelledShare = 4;
 
     private const int MostRemovedAtOnce = 512;
 
     private readonly Database _database;
+    // The longest runs that together span all indexed revisions, oldest first.
     private readonly List<CountRun> _cover;
     private long _trimmed;
 
-    /// <summary>Opens that of a store, and drops it if an older version has swept changes that it lacks.</summary>
+    /// <summary>Opens a store's index. Drops it if an older version has swept changes that the index lacks.</summary>
     public CountIndex(Database database, long revision)
     {
         _database = database;
@@ -41,7 +45,7 @@ internal sealed class CountIndex
     /// <summary>The last revision that the runs have.</summary>
     public long End => _cover.Count == 0 ? 0 : _cover[^1].End;
 
-    /// <summary>Whether a table's rows are in the index: nobody lists those of the system tables at length.</summary>
+    /// <summary>Whether a table is indexed. System tables are not, because nobody lists them at length.</summary>
     public static bool Takes(ReadOnlySpan<byte> table) => table[0] != '$';
 
     /// <summary>A key of <see cref="Family.Changes"/>.</summary>
@@ -52,9 +56,9 @@ internal sealed class CountIndex
         return key;
     }
 
-    /// <summary>Follows the change log, up to the last changes, which are too few for a run.</summary>
+    /// <summary>Indexes new changes, except for the last ones, which are too few for a run.</summary>
     /// <param name="view">The newest view.</param>
-    /// <param name="whole">The runs reach at least this revision afterwards, however short they become.</param>
+    /// <param name="whole">A revision that the index must reach, even with a short run.</param>
     /// <param name="stops">Whether to end early.</param>
     /// <returns>Whether it has written anything.</returns>
     public bool Follow(ReadView view, long whole, Func<bool> stops)
@@ -77,7 +81,7 @@ internal sealed class CountIndex
         return before != (End, _cover.Count, _trimmed);
     }
 
-    /// <returns>Null when a crash left a part of an index that was being dropped, or a newer version made it.</returns>
+    /// <returns>Null if a crash left a partly dropped index, or a newer version wrote it.</returns>
     private static List<CountRun>? TryReadCover(Database database)
     {
         var prefix = CountRun.RunPrefix;
@@ -99,10 +103,10 @@ internal sealed class CountIndex
         return record.Found;
     }
 
-    /// <summary>Makes the first run of a store whose first changes are gone.</summary>
+    /// <summary>Builds the first run from the current rows, for a store whose first changes were dropped.</summary>
     private bool TryBeginWithRows(ReadView view, Func<bool> stops)
     {
-        // No merge of equal levels reaches it: rewriting it is for DropBelow.
+        // The highest level keeps it out of ordinary merges. Only DropBelow rewrites it.
         using var writer = Begin(new CountRun(0, view.Position.Revision) { Level = byte.MaxValue });
         using var rows = view.Walk(Family.Rows, [], []);
         for (var stands = rows.First(); stands; stands = rows.Next())
@@ -133,7 +137,7 @@ internal sealed class CountIndex
         {
             for (var stands = log.First(); stands && !isFull; stands = log.Next())
             {
-                // A clear begins a run, so that a reader never has to take one back.
+                // A clear must start a run, so that a reader never has to undo one.
                 var record = new ChangeReader(log.Value);
                 if (end > start && record is { HasClearing: true, Count: > 0 })
                 {
@@ -163,7 +167,7 @@ internal sealed class CountIndex
     {
         var parts = _cover.GetRange(first, count);
 
-        // A flush that meets a full disk ends the store. Without the merge, counts only take longer.
+        // A flush that hits a full disk is fatal to the store. Skipping the merge only makes counts slower.
         if (!_database.HasRoomToFlush(parts.Sum(static part => part.Bytes)))
         {
             return false;
@@ -187,7 +191,7 @@ internal sealed class CountIndex
     }
 
     /// <summary>
-    /// Gives up what only revisions below the floor need: shorter runs, and the keys of removed rows.
+    /// Drops what only revisions below the floor need: the shorter runs, and the keys of removed rows.
     /// </summary>
     private void DropBelow(long floor, Func<bool> stops)
     {

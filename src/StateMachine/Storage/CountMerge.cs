@@ -1,8 +1,6 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>
-/// Merges runs of the <see cref="CountIndex"/> that follow each other, with one block of each in memory.
-/// </summary>
+/// <summary>Merges consecutive runs of the <see cref="CountIndex"/>, with one block of each in memory.</summary>
 internal static class CountMerge
 {
     /// <summary>Writes the keys of the runs that a later one neither cancels nor clears.</summary>

@@ -3,12 +3,15 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Counts a range at a revision. It takes the sum of the runs up to the nearest end of a run, and corrects that by the
-/// change log in between. Its cost grows with the logarithm of the history, and not with the rows or their values.
+/// Counts the rows of a range at a revision, using the <see cref="CountIndex"/>. It sums the runs up to the nearest run
+/// boundary, and corrects the sum with the change log between that boundary and the revision. The cost grows with the
+/// logarithm of the history, not with the rows or their values.
 /// </summary>
 internal sealed class CountQuery
 {
-    /// <summary>The index is further behind only while it is made anew; the rows are walked then.</summary>
+    /// <summary>
+    /// The index lags further only while it is being rebuilt. The caller then scans the rows instead.
+    /// </summary>
     private const long MostChanges = 256 << 10;
 
     private readonly ReadView _view;
@@ -25,10 +28,10 @@ internal sealed class CountQuery
     private CountQuery(ReadView view, byte[] from, byte[] to) =>
         (_view, _from, _to, _parts) = (view, from, to, [(from, to)]);
 
-    /// <summary>Counts; null when the index can't say.</summary>
+    /// <summary>Returns the count; null if the index can't provide it.</summary>
     /// <param name="view">The view.</param>
     /// <param name="from">The first row key.</param>
-    /// <param name="to">The first row key that is beyond.</param>
+    /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">From the view's floor to its revision.</param>
     public static long? Run(ReadView view, byte[] from, byte[] to, long revision) =>
         CountIndex.Takes(RowKey.TableOf(from)) ? new CountQuery(view, from, to).At(revision) : null;
@@ -55,7 +58,7 @@ internal sealed class CountQuery
         var since = SumChanges(end, revision);
         if (since is not null && _clears.Count > 0)
         {
-            // This time the clears are known from the start.
+            // Sum again, now that the clears are known, to leave out the changes that they undid.
             since = SumChanges(end, revision);
             _clears.ForEach(clear => Cut(clear.From, clear.To));
         }
@@ -69,7 +72,9 @@ internal sealed class CountQuery
         return first.Found;
     }
 
-    /// <summary>The inserts less the deletes that no known clear has undone; null when they are too many.</summary>
+    /// <summary>
+    /// The inserts minus the deletes, ignoring those that a known clear has undone; null if there are too many changes.
+    /// </summary>
     private long? SumChanges(long after, long last)
     {
         if (last - after > MostChanges)
@@ -170,7 +175,7 @@ internal sealed class CountQuery
         return sum;
     }
 
-    /// <summary>Takes a range out of the parts.</summary>
+    /// <summary>Removes a cleared range from the subranges that are still counted.</summary>
     private void Cut(byte[] from, byte[] to)
     {
         if (!IsBefore(from, _to) || !IsBefore(_from, to))

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// One run of the <see cref="CountIndex"/>: the keys that some revisions added (+1) or removed (-1), in their order. It
-/// never changes. In <see cref="Family.Meta"/>:
+/// One immutable run of the <see cref="CountIndex"/>: the sorted keys that a span of revisions added (+1) or
+/// removed (-1). It is stored in <see cref="Family.Meta"/>:
 /// <code>
 /// name                    = end:u64, start:u64 (both big-endian)
 /// "count:", name          = format:u8 (1), level:u8, keys, sum, bytes, cleared rows (each i64), (from, to) × n
@@ -24,19 +24,19 @@ internal sealed record CountRun(long Start, long End)
 
     public static ReadOnlySpan<byte> BlockPrefix => "tally:"u8;
 
-    /// <summary>How often its keys were merged.</summary>
+    /// <summary>How many times its keys were merged.</summary>
     public byte Level { get; init; }
 
     /// <summary>How many keys it has.</summary>
     public long Keys { get; init; }
 
-    /// <summary>The added keys less the removed ones.</summary>
+    /// <summary>The added keys minus the removed ones.</summary>
     public long Sum { get; init; }
 
     /// <summary>The length of its blocks.</summary>
     public long Bytes { get; init; }
 
-    /// <summary>Ranges of row keys that were removed together. Earlier runs count for nothing in them.</summary>
+    /// <summary>The ranges of row keys that it cleared. Earlier runs are ignored within them.</summary>
     public IReadOnlyList<(byte[] From, byte[] To)> Clears { get; init; } = [];
 
     /// <summary>How many rows those ranges had.</summary>
@@ -61,8 +61,10 @@ internal sealed record CountRun(long Start, long End)
         BinaryPrimitives.ReadInt64BigEndian(key[RunPrefix.Length..]));
 
     /// <summary>The longest runs that lead from revision 0 to a run's end, the oldest first.</summary>
-    /// <param name="runs">Walks the keys with <see cref="RunPrefix"/>.</param>
-    /// <param name="revision">The first end from here on is meant, or else the last.</param>
+    /// <param name="runs">A cursor over the keys with <see cref="RunPrefix"/>.</param>
+    /// <param name="revision">
+    /// The runs lead to the first run end at or after this revision, or else to the last one.
+    /// </param>
     public static List<CountRun> Cover(Cursor runs, long revision)
     {
         var cover = new List<CountRun>();
@@ -83,7 +85,7 @@ internal sealed record CountRun(long Start, long End)
         return cover;
     }
 
-    /// <summary>The first key that is behind all with a prefix.</summary>
+    /// <summary>The exclusive upper bound of the keys with a prefix.</summary>
     public static byte[] Behind(ReadOnlySpan<byte> prefix) => [.. prefix, byte.MaxValue];
 
     public byte[] Name(ReadOnlySpan<byte> prefix) => NameOf(prefix, End, Start);

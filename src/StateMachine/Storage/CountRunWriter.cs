@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>Writes a <see cref="CountRun"/>. Its record comes last, so readers see all of it or nothing.</summary>
 internal sealed class CountRunWriter(Database database, CountRun run) : IDisposable
 {
-    /// <summary>A write of this size holds up those of entries for well under a millisecond.</summary>
+    /// <summary>A batch of this size delays the writes of entries by well under a millisecond.</summary>
     private const int MostBytesInBatch = 256 << 10;
 
     private readonly byte[] _name = run.Name(CountRun.BlockPrefix);
@@ -49,7 +49,7 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         }
     }
 
-    /// <summary>Makes the run count.</summary>
+    /// <summary>Writes the run's record, which makes the run visible.</summary>
     public CountRun Finish()
     {
         EndBlock();

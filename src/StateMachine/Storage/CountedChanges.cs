@@ -8,14 +8,14 @@ internal sealed class CountedChanges
     private readonly ArrayBufferWriter<byte> _bytes = new();
     private readonly List<(int Offset, int Length, int Delta)> _keys = [];
 
-    /// <summary>How many changes it was shown, updates too. Long keys count for more.</summary>
+    /// <summary>The weight of the changes added so far, including updates. Long keys weigh more.</summary>
     public long Count { get; private set; }
 
     public List<(byte[] From, byte[] To)> Clears { get; } = [];
 
     public long ClearedRows { get; private set; }
 
-    /// <summary>What a record of the change log counts for, so that a run's memory is bounded.</summary>
+    /// <summary>The weight of a change log record, which is used to bound a run's memory.</summary>
     public static long WeightOf(long changes, int length) => 1 + Math.Max(changes - 1, length / 1024);
 
     /// <summary>What a change does to the number of rows, unless it is a clear.</summary>
@@ -26,7 +26,7 @@ internal sealed class CountedChanges
         _ => 0,
     };
 
-    /// <summary>The row keys of the clear that a reader stands on.</summary>
+    /// <summary>The row keys of the clear at the reader's position.</summary>
     public static (byte[] From, byte[] To) RangeOf(in ChangeReader clear) =>
         RowKey.Range(clear.Table, new KeyRange(clear.Key.ToArray(), clear.End.ToArray()));
 

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Walks the keys of one column family between two bounds. Not for use by two threads at once.</summary>
+/// <summary>A RocksDB iterator over one column family, between two bounds. Not thread-safe.</summary>
 internal sealed unsafe class Cursor : IDisposable
 {
     private readonly Database _database;
@@ -13,10 +13,10 @@ internal sealed unsafe class Cursor : IDisposable
 
     /// <summary>Opens a cursor.</summary>
     /// <param name="database">The database, which must stay open meanwhile.</param>
-    /// <param name="family">Where to walk.</param>
-    /// <param name="snapshot">The view to walk in; 0 for the newest.</param>
+    /// <param name="family">The column family.</param>
+    /// <param name="snapshot">The snapshot to read; 0 for the newest state.</param>
     /// <param name="from">The first key.</param>
-    /// <param name="to">The first key that is beyond; empty for no bound.</param>
+    /// <param name="to">The exclusive end; empty for no bound.</param>
     public Cursor(Database database, Family family, nint snapshot, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         _database = database;
@@ -37,12 +37,12 @@ internal sealed unsafe class Cursor : IDisposable
             RocksApi.rocksdb_readoptions_set_snapshot(_options, snapshot);
         }
 
-        // Removing files that only this iterator kept alive is not the reader's work.
+        // Delete the files that only this iterator kept alive in the background, not on the reader's thread.
         RocksApi.rocksdb_readoptions_set_background_purge_on_iterator_cleanup(_options, 1);
         _iterator = _database.CreateIterator(family, _options);
     }
 
-    /// <summary>The key it stands on; valid until it moves.</summary>
+    /// <summary>The current key; valid until the next move.</summary>
     public ReadOnlySpan<byte> Key
     {
         get
@@ -53,7 +53,7 @@ internal sealed unsafe class Cursor : IDisposable
         }
     }
 
-    /// <summary>The value it stands on; valid until it moves.</summary>
+    /// <summary>The current value; valid until the next move.</summary>
     public ReadOnlySpan<byte> Value
     {
         get

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>What RocksDB says of itself. Its counters of single events are off, since they cost each read and write something.</content>
+/// <content>RocksDB's properties. Its event counters are off, because they slow down every read and write.</content>
 internal sealed partial class Database
 {
     public StoreFigures Figures()
@@ -37,7 +37,7 @@ internal sealed partial class Database
 
     private FamilyFigures FiguresOf(Family family)
     {
-        // Dashboards take "history" for all superseded versions.
+        // Dashboards expect "history" to cover all superseded versions.
         Family[] parts = family == Family.History ? [family, Family.Former] : [family];
         return new(
             NameOf(family),
@@ -50,7 +50,7 @@ internal sealed partial class Database
 
     private string StallsOf(Family family) => _rocks.Property("rocksdb.cf-write-stall-stats", _families[(int)family]);
 
-    /// <summary>A number of a property's text: <c>name: number</c>, among others.</summary>
+    /// <summary>Extracts one <c>name: number</c> from a property's text.</summary>
     private static long Count(string text, string name)
     {
         var at = text.IndexOf(name + ":", StringComparison.Ordinal);

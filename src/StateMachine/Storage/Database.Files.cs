@@ -9,7 +9,7 @@ internal sealed unsafe partial class Database
     /// <summary>Adds up a family's files.</summary>
     public FamilyFiles FilesOf(Family family) => FamilyFiles.Of(_rocks, _families[(int)family]);
 
-    /// <summary>The same, with the entries that are in memory alone.</summary>
+    /// <summary>Adds up a family's files and its memtables.</summary>
     public FamilyFiles FilesAndMemoryOf(Family family)
     {
         var files = FilesOf(family);
@@ -34,7 +34,7 @@ internal sealed unsafe partial class Database
     /// <summary>About how many keys a family has.</summary>
     public long KeysOf(Family family) => FilesAndMemoryOf(family) is var all ? Math.Max(0, all.Entries - (2 * all.Removals)) : 0;
 
-    /// <summary>How many bytes are in memory alone: about what <see cref="Flush"/> writes.</summary>
+    /// <summary>The size of the memtables, which is about what <see cref="Flush"/> writes.</summary>
     public long InMemory()
     {
         var sum = 0UL;
@@ -46,7 +46,9 @@ internal sealed unsafe partial class Database
         return (long)sum;
     }
 
-    /// <summary>Whether the disk has room for what is in memory alone. One that does not say is tried.</summary>
+    /// <summary>
+    /// Whether the disk has enough free space to flush the memtables. True if the free space is unknown.
+    /// </summary>
     /// <param name="more">How many bytes are about to be written.</param>
     public bool HasRoomToFlush(long more = 0)
     {
@@ -63,28 +65,30 @@ internal sealed unsafe partial class Database
         ThrowOn(error);
     }
 
-    /// <summary>Counts every write.</summary>
+    /// <summary>RocksDB's sequence number, which increases with every write.</summary>
     public ulong LatestSequence => RocksApi.rocksdb_get_latest_sequence_number(_handle);
 
-    /// <summary>Whether some view is older than a write: what was removed since, a rewrite must keep.</summary>
-    /// <param name="sequence">What <see cref="LatestSequence"/> was.</param>
+    /// <summary>
+    /// Whether an open snapshot is older than a write. If so, a rewrite must keep what was removed since.
+    /// </summary>
+    /// <param name="sequence">The <see cref="LatestSequence"/> at that write.</param>
     public bool HasSnapshotBefore(ulong sequence) =>
         _rocks.Number("rocksdb.num-snapshots") > 0 && _rocks.Number("rocksdb.oldest-snapshot-sequence") < sequence;
 
     /// <summary>
-    /// Rewrites all of a family without what was removed, and waits for it; others write meanwhile. RocksDB does not say when it
-    /// refuses: then the files are as they were.
+    /// Rewrites a whole family without its removed data, and waits for that. Writes continue meanwhile. If RocksDB
+    /// rejects the rewrite, it reports no error and leaves the files unchanged.
     /// </summary>
     /// <param name="family">The family.</param>
-    /// <param name="sparesLowest">Whether files of the lowest level stay that nothing newer overlaps.</param>
+    /// <param name="sparesLowest">Whether to skip files of the lowest level that no newer file overlaps.</param>
     public void Rewrite(Family family, bool sparesLowest = false)
     {
-        // No other rewrite takes the room that this one was found to have.
+        // Exclusive, so that no other rewrite uses the free space that this one needs.
         _rocks.Rewrite(_families[(int)family], isExclusive: true, sparesLowest: sparesLowest);
         ThrowOnBackgroundErrors();
     }
 
-    /// <summary>Rewrites the files that have some keys, without what was removed, and waits for it.</summary>
+    /// <summary>Rewrites the files that overlap a key range, without their removed data, and waits for that.</summary>
     public void Rewrite(Family family, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         _rocks.Rewrite(_families[(int)family], isExclusive: false, first, last);

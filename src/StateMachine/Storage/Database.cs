@@ -3,8 +3,8 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// One open RocksDB folder. Its users count themselves in and out, and the last one closes it: what still reads
-/// never meets freed memory.
+/// One open RocksDB database. It is reference-counted with <see cref="TryEnter"/> and <see cref="Leave"/>, and the last
+/// user closes it, so a reader never touches freed memory.
 /// </summary>
 internal sealed unsafe partial class Database
 {
@@ -47,25 +47,27 @@ internal sealed unsafe partial class Database
 
     public string Folder { get; }
 
-    /// <summary>Its share of the machine.</summary>
+    /// <summary>The resources that it may use.</summary>
     public RowStoreOptions Options { get; }
 
-    /// <summary>Held while RocksDB has only a part of an entry, so that no copy is made then.</summary>
+    /// <summary>Held while RocksDB has only part of an entry, so that no checkpoint is created meanwhile.</summary>
     public Lock WritingInSteps { get; } = new();
 
     /// <summary>Whether its format uses <see cref="Family.Former"/>. It is set before any view has a record there.</summary>
     public bool UsesFormer { get; set; }
 
-    /// <summary>How much room it may take.</summary>
+    /// <summary>The limit on the disk space that it may use.</summary>
     public SpaceLimit Space { get; }
 
-    /// <summary>The families that were not there when it was opened; by now they are, unless it was opened to be looked at.</summary>
+    /// <summary>
+    /// The families that were missing when it was opened. They have since been created, unless it is read-only.
+    /// </summary>
     public IReadOnlySet<Family> Lacked { get; }
 
     /// <summary>Opens a folder.</summary>
     /// <param name="folder">Its full path.</param>
-    /// <param name="options">Its share of the machine.</param>
-    /// <param name="opening">What is done with a folder that holds no store, and what may be done with one that does.</param>
+    /// <param name="options">The resources that it may use.</param>
+    /// <param name="opening">Whether to create a missing store, and whether to allow writes.</param>
     /// <exception cref="StorageException">It can't be used, a newer version made it, or it is damaged.</exception>
     public static Database Open(string folder, RowStoreOptions options, OpenMode opening = OpenMode.OrMake)
     {
@@ -91,7 +93,7 @@ internal sealed unsafe partial class Database
 
     private static Database OpenRocks(string folder, RowStoreOptions options, OpenMode opening)
     {
-        // What is opened with these copies them, or keeps them alive by itself.
+        // RocksDB copies these options or keeps its own reference, so they can be disposed after opening.
         using var tuning = new DatabaseTuning(options, opening);
         SpaceLimit? space = new(folder);
         try
@@ -120,16 +122,16 @@ internal sealed unsafe partial class Database
         }
     }
 
-    /// <summary>Counts a user in; false when the last one has closed it.</summary>
+    /// <summary>Adds a reference; false if the database is already closed.</summary>
     public bool TryEnter() => _users.TryEnter();
 
     /// <summary>
-    /// Called when the last user has closed it. Until then its folder can't be removed in peace: RocksDB looks at its
-    /// manifest when it closes, and writes a new one when that is gone. Set while somebody is counted in.
+    /// Called after the last user has closed the database. The folder must not be removed earlier, because RocksDB
+    /// checks its manifest on closing and writes a new one if it is gone. Set this only while holding a reference.
     /// </summary>
     public Action? Closed { private get; set; }
 
-    /// <summary>Counts a user out.</summary>
+    /// <summary>Releases a reference. The last one closes the database.</summary>
     public void Leave()
     {
         if (_users.Leave())
@@ -167,8 +169,8 @@ internal sealed unsafe partial class Database
     /// <summary>Reads the newest values of some keys in one search.</summary>
     /// <param name="family">Their family.</param>
     /// <param name="bytes">Holds the keys.</param>
-    /// <param name="keys">The place of each key.</param>
-    /// <param name="values">Takes a value for each key. The caller disposes of them, also after a failure.</param>
+    /// <param name="keys">The range of each key in <paramref name="bytes"/>.</param>
+    /// <param name="values">Receives a value for each key. The caller must dispose them, even after a failure.</param>
     public void Get(Family family, ReadOnlySpan<byte> bytes, ReadOnlySpan<Range> keys, Span<PinnedValue> values)
     {
         var starts = stackalloc byte*[keys.Length];
@@ -214,7 +216,7 @@ internal sealed unsafe partial class Database
 
     public void Delete(WriteBatch batch, Family family, ReadOnlySpan<byte> key) => batch.Delete(_families[(int)family], key);
 
-    /// <summary>Brings every column family to disk, all to the same position, and waits for it.</summary>
+    /// <summary>Flushes all column families to the same position, and waits for that.</summary>
     public void Flush()
     {
         nint error = 0;
@@ -227,10 +229,10 @@ internal sealed unsafe partial class Database
         ThrowOnBackgroundErrors();
     }
 
-    /// <summary>How often writing out or compacting failed behind the scenes.</summary>
+    /// <summary>The number of failed background flushes and compactions.</summary>
     private ulong CountBackgroundErrors() => _rocks.Number("rocksdb.background-errors");
 
-    /// <summary>Whether a failure behind the scenes has ended all writing.</summary>
+    /// <summary>Whether a background failure has stopped all writes.</summary>
     public bool IsStopped()
     {
         try
@@ -244,20 +246,22 @@ internal sealed unsafe partial class Database
         }
     }
 
-    /// <summary>Fails when writing out or compacting failed behind the scenes.</summary>
+    /// <summary>Throws if a background flush or compaction has failed.</summary>
     public void ThrowOnBackgroundErrors()
     {
         if (CountBackgroundErrors() > 0)
         {
-            // If it was more than a rewrite that was put off for lack of room, RocksDB takes no writes any more, not even one
-            // of nothing, and says why; or the next flush does.
+            // Probe with an empty write. Unless the error was only a rewrite postponed for lack of space, RocksDB
+            // rejects this write or the next flush, and gives the reason.
             using var nothing = new WriteBatch();
             Write(nothing);
         }
     }
 
-    /// <summary>Brings everything to disk and makes a folder with the same files, by hard links where that is possible.</summary>
-    /// <param name="folder">The folder, which must not exist; on the way there is one with ".tmp" behind its name.</param>
+    /// <summary>Flushes, and creates a checkpoint: a folder with the same files, hard-linked where possible.</summary>
+    /// <param name="folder">
+    /// The folder, which must not exist. It is prepared under the same name with ".tmp" appended.
+    /// </param>
     public void CopyTo(string folder)
     {
         nint error = 0;
@@ -265,7 +269,7 @@ internal sealed unsafe partial class Database
         ThrowOn(error);
         try
         {
-            // Whatever the log's size: there is no log, so what is in memory must be written out.
+            // A log size of 0 forces a flush, which is needed because RocksDB's log is off.
             lock (WritingInSteps)
             {
                 RocksApi.rocksdb_checkpoint_create(checkpoint, folder, logSize: 0, &error);
@@ -279,7 +283,7 @@ internal sealed unsafe partial class Database
         }
     }
 
-    /// <summary>Stops writing out and compacting, for good, and waits for it; what is open for reading stays readable.</summary>
+    /// <summary>Stops flushes and compactions permanently, and waits for them. Open readers keep working.</summary>
     public void StopBackgroundWork() => RocksApi.rocksdb_cancel_all_background_work(_handle, 1);
 
     public nint CreateSnapshot() => RocksApi.rocksdb_create_snapshot(_handle);
@@ -301,10 +305,13 @@ internal sealed unsafe partial class Database
     // Column families are named in lower case on disk.
     private static string NameOf(Family family) => family.ToString().ToLowerInvariant();
 
-    // Every folder has the default family, so no folder needs a new one, and older versions open it while that is empty.
+    // Former is stored in the default family. Every store has that one, and older versions can open the store while it
+    // is empty.
     private static string StoredNameOf(Family family) => family == Family.Former ? RocksFolder.DefaultFamily : NameOf(family);
 
-    /// <returns>Those that are missing, and may be: all of a store that is yet to be made, some of an older format.</returns>
+    /// <returns>
+    /// The families that are legitimately missing: all for a new store, and some for an older format.
+    /// </returns>
     private static HashSet<Family> CheckFamilies(string folder, nint options, OpenMode opening)
     {
         if (!File.Exists(Path.Combine(folder, "CURRENT")))

@@ -2,7 +2,7 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>RocksDB's options, each with its reason, until the store that they are for is open.</summary>
+/// <summary>Builds the native RocksDB options for opening a store. It can be disposed once the store is open.</summary>
 internal sealed class DatabaseTuning : IDisposable
 {
     // RocksDB's kDataBlockBinaryAndHash.
@@ -32,7 +32,7 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_options_set_max_open_files(Store, options.MaximumOpenFiles);
         // Write out steadily, so that a flush does not end in one long wait for the disk.
         RocksApi.rocksdb_options_set_bytes_per_sync(Store, 1 << 20);
-        // RocksDB would take the longest length for each new file at once, which can be all that a low disk has left.
+        // Preallocating each new file at its maximum size could use all the space that a low disk has left.
         RocksApi.rocksdb_options_set_allow_fallocate(Store, 0);
         // All memtables together, so that history and rows can't outgrow the memory meant for both.
         RocksApi.rocksdb_options_set_db_write_buffer_size(Store, (nuint)(2 * options.WriteBufferBytes));
@@ -44,20 +44,20 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_options_set_max_background_jobs(Store, options.BackgroundJobs);
         // Without RocksDB's own log, the column families would otherwise reach the disk at different positions.
         RocksApi.rocksdb_options_set_atomic_flush(Store, 1);
-        // RocksDB does not repeat a failed write: the process stops, and the log replays. A full disk is the exception.
-        // There the file manager of SpaceLimit begins a recovery, but the store has failed for good by then.
+        // Do not retry a failed write: the process stops, and the log is replayed. On a full disk the file manager of
+        // SpaceLimit does start a recovery, but the store has already failed permanently.
         RocksApi.rocksdb_options_set_max_bgerror_resume_count(Store, 0);
-        // The store flushes by itself when it closes in good order, and sees that flush fail.
+        // The store flushes explicitly on a clean shutdown, so that it sees a failure.
         RocksApi.rocksdb_options_set_avoid_flush_during_shutdown(Store, 1);
     }
 
-    /// <summary>What the store is opened with.</summary>
+    /// <summary>The options of the database.</summary>
     public nint Store { get; }
 
-    /// <summary>What the family is opened with in which nothing is.</summary>
+    /// <summary>The options of an unused default family.</summary>
     public nint Default { get; }
 
-    /// <summary>What a family is opened with.</summary>
+    /// <summary>Creates the options of a family.</summary>
     public nint For(Family family)
     {
         var writeBuffer = family switch
@@ -69,21 +69,21 @@ internal sealed class DatabaseTuning : IDisposable
         var columns = Create();
         SetTable(columns, family);
         RocksApi.rocksdb_options_set_write_buffer_size(columns, (nuint)Math.Max(writeBuffer, 64 << 10));
-        // Room for writes while earlier memtables are on their way to disk.
+        // Allow writes while earlier memtables are being flushed.
         RocksApi.rocksdb_options_set_max_write_buffer_number(columns, 4);
         RocksApi.rocksdb_options_set_level_compaction_dynamic_level_bytes(columns, 1);
-        // The newest files are merged with all of the older ones that they overlap: seldom, then, and many at once. Until then a look-up
-        // asks the filter of each.
+        // Level 0 files are merged with all older files that they overlap, so merge seldom and many at once. Until
+        // then, a lookup checks the filter of each.
         RocksApi.rocksdb_options_set_level0_file_num_compaction_trigger(columns, 12);
-        // What a rewrite takes for a while, on top of what there is, must not depend on how large the store is.
+        // The temporary space that a rewrite needs must not grow with the store.
         RocksApi.rocksdb_options_set_max_compaction_bytes(columns, 256 << 20);
         SetCompression(columns);
-        // Each entry's view lets the one before it go, and each time RocksDB would rewrite the files that only the
-        // old one held back, that is, every file once more right after it was written.
+        // Each entry releases the previous snapshot. Without this delay, RocksDB would then rewrite the files that only
+        // that snapshot held back, which is every file right after it was written.
         RocksApi.rocksdb_options_set_bottommost_file_compaction_delay(columns, SecondsADay);
         if (family == Family.Rows)
         {
-            // Most rows looked up are not among the newest: say so without searching the memtables.
+            // Most lookups are for rows that are not in the memtables. A filter detects that without a search.
             RocksApi.rocksdb_options_set_memtable_prefix_bloom_size_ratio(columns, 0.05);
             RocksApi.rocksdb_options_set_memtable_whole_key_filtering(columns, 1);
         }
@@ -98,7 +98,8 @@ internal sealed class DatabaseTuning : IDisposable
     }
 
     /// <summary>
-    /// New files are compressed in haste, which halves a flush. The lowest level keeps most of the data.
+    /// New files use faster compression, which halves the time of a flush. The lowest level, which holds most of the
+    /// data, uses the normal one.
     /// </summary>
     private static void SetCompression(nint columns)
     {
@@ -119,7 +120,7 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_block_based_options_set_block_size(table, 8 << 10);
         // Indexes stay in memory. With longer intervals they keep a prefix that keys share only once in each.
         RocksApi.rocksdb_block_based_options_set_index_block_restart_interval(table, NativeHeap.IsShort ? 16 : 1);
-        // The table's from here on.
+        // The table options take ownership of the filter policy.
         RocksApi.rocksdb_block_based_options_set_filter_policy(table, RocksApi.rocksdb_filterpolicy_create_bloom_full(10));
         RocksApi.rocksdb_block_based_options_set_whole_key_filtering(table, 1);
         if (family == Family.Rows)

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The write batch of one entry, used again for the next. A batch that outgrows its budget goes through an
+/// The write batch of one entry, reused for the next. A batch that outgrows its budget goes through an
 /// <see cref="EntryJournal"/>. For one thread.
 /// </summary>
 /// <param name="database">The store.</param>
@@ -31,7 +31,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
         database.Delete(_batch, family, key);
     }
 
-    /// <summary>Puts a version into history that <see cref="Family.Rows"/> had before the entry.</summary>
+    /// <summary>Moves into the history a version that was in <see cref="Family.Rows"/> before the entry.</summary>
     public void PutStoredVersion(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record)
     {
         if (_journal is not null && record.Length > EntryJournal.LongestCopiedRecord)
@@ -59,7 +59,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
         _journal.Commit();
     }
 
-    /// <summary>Begins anew.</summary>
+    /// <summary>Resets the batch for the next entry.</summary>
     public void Clear()
     {
         _journal?.Dispose();

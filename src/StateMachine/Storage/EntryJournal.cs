@@ -16,7 +16,9 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class EntryJournal : IDisposable
 {
-    /// <summary>The journal only names a stored version that is longer, which saves room on the disk.</summary>
+    /// <summary>
+    /// For a stored version that is longer than this, the journal has only a reference, which saves disk space.
+    /// </summary>
     public const int LongestCopiedRecord = 4 << 10;
 
     private const string FileName = "entry.journal";
@@ -29,7 +31,7 @@ internal sealed class EntryJournal : IDisposable
     private readonly Database _database;
     private readonly StoreFile _file;
 
-    // RocksDB has a part of the entry, so the next start needs the file.
+    // True while RocksDB has only part of the entry, so that recovery at the next start needs the file.
     private bool _isNeeded;
 
     private EntryJournal(Database database, FileMode mode)
@@ -50,7 +52,7 @@ internal sealed class EntryJournal : IDisposable
     public static bool IsIn(string folder) => File.Exists(Path.Combine(folder, FileName));
 
     /// <summary>
-    /// Finishes an entry that a crash interrupted, and removes a journal that RocksDB has nothing of.
+    /// Finishes an entry that a crash interrupted. A journal of which nothing reached RocksDB is just removed.
     /// </summary>
     /// <exception cref="StorageException">The journal is missing or damaged, or the disk failed.</exception>
     public static void Recover(Database database)
@@ -72,7 +74,7 @@ internal sealed class EntryJournal : IDisposable
     /// <summary>Adds a batch.</summary>
     public void Add(WriteBatch batch) => Add(Batch, batch.Bytes);
 
-    /// <summary>Adds that a version goes from <see cref="Family.Rows"/> into history.</summary>
+    /// <summary>Adds a step that moves a version from <see cref="Family.Rows"/> into the history.</summary>
     public void AddStoredVersion(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> rowKey)
     {
         byte[] step = [0, 0, 0, 0, .. rowKey, .. historyKey];

@@ -4,35 +4,36 @@ using System.Runtime.InteropServices;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The budget for the values that one entry makes and answers with. A short entry can name any number of large rows, so
-/// what is beyond the budget goes to files without a name. For the thread that applies.
+/// The memory budget for the values that one entry writes and returns. A short entry can name any number of large rows,
+/// so values beyond the budget spill to unlinked temporary files. Only the applying thread uses it.
 /// </summary>
 /// <param name="folder">The store's folder.</param>
 /// <param name="budget">How many bytes stay in memory.</param>
 internal sealed class EntryMemory(string folder, long budget) : IDisposable
 {
-    /// <summary>Fewer bytes take less memory than the note of their place in a file.</summary>
+    /// <summary>Shorter values are never spilled, because a reference into a file would take more memory.</summary>
     private const int Shortest = 128;
 
     /// <summary>
-    /// Answers may wait for their clients, so values of this length also count against later entries.
+    /// A response may wait for a slow client, so values of this length also count against the budgets of later entries.
     /// </summary>
     private const int LongAnswer = 64 << 10;
 
     /// <summary>
-    /// A file gives its room back only as a whole, so later entries begin another one at this length.
+    /// A file's disk space is freed only as a whole, so at this length later entries start a new file.
     /// </summary>
     private const long LongestFileOfAnswers = 64 << 20;
 
     /// <summary>
-    /// The garbage collector would let the arrays of spilled values pile up to the limit of the heap.
+    /// Force a collection after this many spilled bytes. Otherwise the arrays of spilled values would pile up to the
+    /// heap limit.
     /// </summary>
     private const long SpilledOfCollection = 32 << 20;
 
     /// <summary>Only one call of <see cref="ReleaseAnswers"/> in so many collects garbage.</summary>
     private const int ReleasesOfCollection = 8;
 
-    // Answers outlive their entry, so the garbage collector closes these files.
+    // Responses outlive their entry, so the garbage collector closes these files.
     private readonly ConcurrentQueue<WeakReference<StoreFile>> _answerFiles = new();
     private readonly List<(WeakReference<byte[]> Value, int Length)> _longAnswers = [];
     private WeakReference<StoreFile>? _answers;
@@ -51,16 +52,18 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     /// <summary>Moves bytes to a file, until <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Spill(ReadOnlySpan<byte> bytes) => Spill(_values ??= Create(), bytes);
 
-    /// <summary>Keeps bytes until <see cref="Clear"/>.</summary>
+    /// <summary>Retains bytes until <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Hold(ReadOnlyMemory<byte> bytes) => TryTake(bytes.Length) ? bytes : Spill(bytes.Span);
 
-    /// <summary>Keeps bytes as long as anybody refers to them.</summary>
+    /// <summary>Retains bytes for as long as they are referenced.</summary>
     public ReadOnlyMemory<byte> HoldForAnswer(ReadOnlyMemory<byte> bytes) =>
         TryTake(bytes.Length) && (bytes.Length < LongAnswer || TryKeepLongAnswer(bytes))
             ? bytes
             : Spill(FileOfAnswers(), bytes.Span);
 
-    /// <summary>Gives the disk the room of answers back that were sent. For one other thread.</summary>
+    /// <summary>
+    /// Frees the disk space of responses that were sent. Called by one thread other than the applying one.
+    /// </summary>
     public void ReleaseAnswers()
     {
         while (_answerFiles.TryPeek(out var oldest) && !oldest.TryGetTarget(out _))

@@ -18,7 +18,7 @@ internal enum Family
     /// <summary>Which rows are listed with which lease.</summary>
     LeaseRows,
 
-    /// <summary>Outcomes kept under idempotency keys.</summary>
+    /// <summary>Outcomes stored under idempotency keys.</summary>
     Keys,
 
     /// <summary>Superseded versions, by time: see <see cref="FormerVersions"/>.</summary>

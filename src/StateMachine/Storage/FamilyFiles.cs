@@ -2,16 +2,16 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The files of a column family, added up.</summary>
+/// <summary>The totals of a column family's files.</summary>
 /// <param name="Bytes">How long they are.</param>
-/// <param name="Entries">How many entries they hold, removals among them.</param>
-/// <param name="Removals">How many of those only say that a key was removed.</param>
+/// <param name="Entries">The number of entries, including deletion markers.</param>
+/// <param name="Removals">The number of deletion markers.</param>
 /// <param name="KeyBytes">How long the entries' keys are.</param>
 /// <param name="ValueBytes">How long their values are, before compression.</param>
 internal readonly record struct FamilyFiles(long Bytes, long Entries, long Removals, long KeyBytes, long ValueBytes)
 {
     /// <summary>
-    /// Adds up a family's files, as they say themselves: RocksDB's own sums begin anew with each start.
+    /// Sums the properties stored in a family's files. RocksDB's own counters are reset at each start.
     /// </summary>
     public static FamilyFiles Of(RocksFolder rocks, nint family)
     {
@@ -24,7 +24,7 @@ internal readonly record struct FamilyFiles(long Bytes, long Entries, long Remov
             Sum(properties, "raw value size"));
     }
 
-    /// <summary>A number of a property's text: <c>name=number; …</c>.</summary>
+    /// <summary>Extracts one number from a property's text: <c>name=number; …</c>.</summary>
     private static long Sum(string properties, string name)
     {
         foreach (var part in properties.AsSpan().Split(';'))

@@ -1,12 +1,13 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Rows that an entry is about to write, as RocksDB has them before the entry. One search for many rows costs far less than a search for
-/// each, and a transaction asks for each row twice: to decide, and to write. For the thread that applies.
+/// Prefetches the rows that an entry is about to write, as RocksDB has them before the entry. One batched lookup costs
+/// far less than a lookup for each row, and a transaction reads each row twice: to evaluate, and to write. Only the
+/// applying thread uses it.
 /// </summary>
 internal sealed class FetchedRows(Database database)
 {
-    /// <summary>RocksDB searches for so many keys at once.</summary>
+    /// <summary>The number of keys in one batched lookup.</summary>
     private const int MostTogether = 32;
 
     /// <summary>The memory for keys and records. Rows beyond it are searched for when they are needed.</summary>
@@ -20,7 +21,7 @@ internal sealed class FetchedRows(Database database)
 
     private byte[] Bytes => _bytes ??= GC.AllocateUninitializedArray<byte>(MostBytes);
 
-    /// <summary>Notes that a row will be asked for.</summary>
+    /// <summary>Queues a row for prefetching.</summary>
     public void Expect(ReadOnlySpan<byte> rowKey)
     {
         if (Keep(rowKey) is { } place)
@@ -33,7 +34,7 @@ internal sealed class FetchedRows(Database database)
         }
     }
 
-    /// <summary>Whether a row was fetched, and what was found: no record for a row that is not there.</summary>
+    /// <summary>Returns true if the row was prefetched. An absent row has no record.</summary>
     public bool TryGet(ReadOnlySpan<byte> rowKey, out PendingRow row)
     {
         if (_count > 0)
@@ -44,7 +45,7 @@ internal sealed class FetchedRows(Database database)
         return _rows.TryGet(rowKey, out row);
     }
 
-    /// <summary>Makes room for the next transaction's rows, where little is left.</summary>
+    /// <summary>Empties the buffer if it is more than half full, for the next transaction's rows.</summary>
     public void MakeRoom()
     {
         if (_used > MostBytes / 2)

@@ -3,18 +3,23 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The rules of <see cref="Family.Former"/>, which keeps a superseded version under the revision that replaced it. Its keys only grow, so
-/// RocksDB finds their places at once and seldom merges their files. A reader steps back to such a version from a newer one.
+/// The rules of <see cref="Family.Former"/>, which stores a superseded version under the revision that replaced it. Its
+/// keys only increase, so inserts are fast and RocksDB seldom merges its files. A reader finds such a version by
+/// stepping back from a newer one.
 /// </summary>
 internal static class FormerVersions
 {
-    /// <summary>One version in so many goes to <see cref="Family.History"/>, so a reader takes fewer steps than this.</summary>
+    /// <summary>
+    /// One in this many versions goes to <see cref="Family.History"/>, which bounds the steps that a reader needs.
+    /// </summary>
     public const int Stride = 8;
 
     /// <summary>Longer rows go to <see cref="Family.History"/> too, because each step reads a whole record.</summary>
     public const int LongestRow = 32 << 10;
 
-    /// <summary>Whether a version is kept here. The last version of a row's life never is.</summary>
+    /// <summary>
+    /// Whether a replaced version belongs in this family. The last version before a row is deleted never does.
+    /// </summary>
     /// <param name="before">The version that is replaced.</param>
     /// <param name="after">The version that replaces it.</param>
     /// <param name="length">The length of the first one's key and value.</param>

@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// One open folder and what applies entries to it. A store goes from one to the next when it takes over a copy from
-/// another node. For the thread that applies.
+/// One open database together with the objects that apply entries to it. A store switches to a new generation when it
+/// installs a snapshot from another node. Only the applying thread uses it.
 /// </summary>
 internal sealed class Generation : IDisposable
 {
@@ -28,16 +28,16 @@ internal sealed class Generation : IDisposable
         _flushedAccess = AccessChanges;
     }
 
-    /// <summary>The folder. Who only reads it counts itself in first.</summary>
+    /// <summary>The database. A reader must first take a reference to it.</summary>
     public Database Database { get; }
 
-    /// <summary>Where it stood when it was opened.</summary>
+    /// <summary>The applied position when it was opened.</summary>
     public AppliedPosition Start { get; }
 
     /// <summary>The oldest revision that can be read.</summary>
     public long Floor => _changes.Floor;
 
-    /// <summary>What was removed together and is not moved yet.</summary>
+    /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
     public ClearedRanges Cleared => _changes.Cleared;
 
     /// <summary>The count index. Its thread may use it while it has a view of the folder.</summary>
@@ -51,7 +51,7 @@ internal sealed class Generation : IDisposable
     /// <summary>The row changes of the entry that is being applied.</summary>
     public RowChanges Changes => _changes;
 
-    /// <summary>The outcomes kept under idempotency keys.</summary>
+    /// <summary>The outcomes stored under idempotency keys.</summary>
     public KeptRecords Kept => _kept;
 
     private long AccessChanges => Application.TokenChanges + Application.LeaderlessChanges;
@@ -82,7 +82,7 @@ internal sealed class Generation : IDisposable
         }
     }
 
-    /// <summary>Writes what the entry changed, and the position it leads to, at once.</summary>
+    /// <summary>Writes the entry's changes and the new position atomically.</summary>
     public void Commit(in AppliedPosition position)
     {
         Span<byte> record = stackalloc byte[MetaRecords.PositionLength];
@@ -97,12 +97,12 @@ internal sealed class Generation : IDisposable
     }
 
     /// <summary>
-    /// Writes the store out when a token or a table without a leader has changed, before anybody sees that. After a
-    /// crash a node applies its log only when a leader says so, and it serves requests without one.
+    /// Flushes the store when a token or a table without a leader has changed, before the change becomes visible. After
+    /// a crash a node applies its log only once a leader confirms it, but it serves some requests without a leader.
     /// </summary>
     public void FlushAccessChanges()
     {
-        // A flush that meets a full disk ends the store, so it then waits for a later entry.
+        // A flush that hits a full disk is fatal to the store, so in that case leave it to a later entry.
         if (AccessChanges != _flushedAccess && Database.HasRoomToFlush())
         {
             Database.Flush();
@@ -110,13 +110,13 @@ internal sealed class Generation : IDisposable
         }
     }
 
-    /// <summary>Moves some of the rows that were removed together first, between two entries.</summary>
+    /// <summary>Moves some rows of the oldest cleared range into the history. Called between entries.</summary>
     /// <inheritdoc cref="Settlement.Step"/>
     public void Settle(bool withVersions, long most, out int rows) =>
         _changes.Settled(
             new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, most, out rows));
 
-    /// <summary>Forgets the entry, written or not.</summary>
+    /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
     {
         _changes.Clear();
@@ -126,7 +126,7 @@ internal sealed class Generation : IDisposable
         _batch.Clear();
     }
 
-    /// <summary>Lets the folder go; it closes when the last view of it is gone too.</summary>
+    /// <summary>Releases the database, which closes when its last view is released too.</summary>
     public void Dispose()
     {
         _changes.Dispose();

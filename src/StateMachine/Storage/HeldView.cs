@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Keeps a view that was entered for it.</summary>
+/// <summary>Owns one reference to a view, which its creator has already taken.</summary>
 internal sealed class HeldView(ReadView view) : IHeldView
 {
     public long OldestRevision => view.Floor;

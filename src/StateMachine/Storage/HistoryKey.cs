@@ -3,32 +3,35 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// A key of the family <see cref="Family.History"/>: table length:u8, table, key with each 0x00 written as 0x00 0xFF,
-/// 0x00 0x00, then the revision's complement:u64 (big-endian), so that newer versions come first. The escape keeps
-/// the keys' order and ends each key where no other can go on: no row's history holds another's.
+/// Encodes the keys of <see cref="Family.History"/>. A key is a group, which all versions of a row share, and the
+/// complement of the revision (u64, big-endian), so that newer versions come first. The group is table length:u8,
+/// table, the row's key with each 0x00 escaped as 0x00 0xFF, and the terminator 0x00 0x00. The escaping preserves key
+/// order, and no group is a prefix of another.
 /// </summary>
 internal static class HistoryKey
 {
     /// <summary>The length of the revision at the end.</summary>
     public const int RevisionLength = 8;
 
-    /// <summary>The longest one of a row whose key has <see cref="FieldLimits.MaximumKeyLength"/> at most, as nearly all have.</summary>
+    /// <summary>
+    /// The maximum length for a row whose key is within <see cref="FieldLimits.MaximumKeyLength"/>, as nearly all are.
+    /// </summary>
     public const int UsualLength =
         1 + FieldLimits.MaximumTableLength + (2 * FieldLimits.MaximumKeyLength) + 2 + RevisionLength;
 
-    /// <summary>How many bytes a row's keys here take at most.</summary>
+    /// <summary>The maximum length of a row's history keys.</summary>
     public static int RoomFor(ReadOnlySpan<byte> rowKey) =>
         rowKey.Length <= RowKey.UsualLength ? UsualLength : rowKey.Length + rowKey.Count((byte)0) + 2 + RevisionLength;
 
-    /// <summary>Writes what all versions of a row share into memory that is made longer when it is too short.</summary>
-    /// <returns>Its length; there is room for a revision behind it.</returns>
+    /// <summary>Writes a row's group into a buffer, growing the buffer if necessary.</summary>
+    /// <returns>The group's length. The buffer has space for a revision after it.</returns>
     public static int WriteGroup(ref byte[] memory, ReadOnlySpan<byte> rowKey)
     {
         RowKey.MakeRoom(ref memory, RoomFor(rowKey));
         return WriteGroup(memory, rowKey);
     }
 
-    /// <summary>Writes what all versions of a row share.</summary>
+    /// <summary>Writes a row's group.</summary>
     /// <param name="target">At least <see cref="RoomFor"/> bytes.</param>
     /// <param name="rowKey">The row's key, as <see cref="RowKey"/> writes it.</param>
     /// <returns>Its length.</returns>
@@ -64,7 +67,7 @@ internal static class HistoryKey
         }
     }
 
-    /// <summary>Where all versions of a range of rows are.</summary>
+    /// <summary>The bounds of the history keys of a range of rows.</summary>
     public static (byte[] From, byte[] To) Bounds(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         var bound = new byte[Math.Max(RoomFor(from), RoomFor(to))];
@@ -72,7 +75,7 @@ internal static class HistoryKey
         return (lower, bound[..WriteBound(bound, to)]);
     }
 
-    /// <summary>Writes the revision behind the group.</summary>
+    /// <summary>Writes the revision after the group.</summary>
     /// <returns>The length of the whole key.</returns>
     public static int WriteRevision(Span<byte> target, int groupLength, long revision)
     {
@@ -80,7 +83,7 @@ internal static class HistoryKey
         return groupLength + RevisionLength;
     }
 
-    /// <summary>What all versions of the row share.</summary>
+    /// <summary>The group of a history key: the key without its revision.</summary>
     public static ReadOnlySpan<byte> GroupOf(ReadOnlySpan<byte> historyKey) => historyKey[..^RevisionLength];
 
     /// <summary>The revision of the version, or of the tombstone.</summary>

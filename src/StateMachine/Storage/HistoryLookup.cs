@@ -1,8 +1,12 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Finds single rows as they stood before their present version.</summary>
+/// <summary>
+/// Looks up superseded versions of single rows, in <see cref="Family.History"/> and <see cref="Family.Former"/>.
+/// </summary>
 /// <param name="view">The view to read in.</param>
-/// <param name="end">A key of history behind all rows that are asked for, where a search gives up; null for none.</param>
+/// <param name="end">
+/// A history key after all rows that will be requested, which bounds the searches; null for none.
+/// </param>
 internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDisposable
 {
     private Cursor? _cursor;
@@ -24,7 +28,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
 
     /// <summary>Finds the version of a row that was the newest at a revision; false when the row did not exist then.</summary>
     /// <param name="rowKey">The row's key.</param>
-    /// <param name="present">Its present version, which is newer. It may be none if the row was removed since.</param>
+    /// <param name="present">The row's current version, which is newer; none if the row has been removed.</param>
     /// <param name="revision">The revision.</param>
     public bool FindAt(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision)
     {
@@ -43,7 +47,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     public bool FindWritten(ReadOnlySpan<byte> rowKey, in RowMetadata present, long revision) =>
         Pin(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, present, revision);
 
-    /// <summary>Finds the version of one revision that another one replaced or removed.</summary>
+    /// <summary>Finds the version that was written at one revision, and replaced or removed at another.</summary>
     public bool FindReplaced(ReadOnlySpan<byte> rowKey, long written, long replacedAt) =>
         (view.Database.UsesFormer && PinFormer(rowKey, replacedAt)) || Pin(Family.History, HistoryKeyOf(rowKey, written));
 
@@ -68,14 +72,17 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
             return true;
         }
 
-        // The bounds keep RocksDB from passing over the removed versions of any number of other rows.
+        // The bounds keep RocksDB from scanning the deleted versions of any number of other rows.
         var sought = HistoryKeyOf(rowKey, revision);
         using var newer = view.Walk(Family.History, HistoryKey.GroupOf(sought), sought);
         from = newer.Last() ? RowRecord.Read(newer.Value).Held : from;
         return StepBack(rowKey, ref from, revision, most: int.MaxValue);
     }
 
-    /// <summary>Goes from version to older version, until one is old enough or the next one is kept by row.</summary>
+    /// <summary>
+    /// Steps back through <see cref="Family.Former"/> until a version is old enough (true), or the next one is not in
+    /// that family.
+    /// </summary>
     private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int most)
     {
         for (; most > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision); most--)

@@ -5,8 +5,8 @@ using RaftCluster.StateMachine.Replay;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Takes a store further by what another one of the same history recorded since: afterwards both are equal, but for how much
-/// old history they keep. For one thread, on a folder that no store has open.
+/// Advances a store by replaying what another store of the same history has recorded since. Afterwards both are equal,
+/// except for how much old history they retain. Not thread-safe; no other store may have the folder open.
 /// </summary>
 public sealed class HistoryReplay : IDisposable
 {
@@ -22,7 +22,7 @@ public sealed class HistoryReplay : IDisposable
         Position = generation.Start;
     }
 
-    /// <summary>How far it has come.</summary>
+    /// <summary>The position reached so far.</summary>
     public AppliedPosition Position { get; private set; }
 
     /// <summary>Opens the store in a folder.</summary>
@@ -34,14 +34,16 @@ public sealed class HistoryReplay : IDisposable
     /// <exception cref="HistoryMismatchException">It is not the next one.</exception>
     public void Begin(in RecordedTransaction transaction) => _application.Begin(Position, transaction);
 
-    /// <summary>A row was inserted or updated.</summary>
+    /// <summary>Replays an insert or an update.</summary>
     /// <param name="operation">Which of the two.</param>
     /// <param name="table">The table's name, in UTF-8.</param>
     /// <param name="key">The row's key.</param>
     /// <param name="version">Which version of the row it is.</param>
     /// <param name="contentType">The value's media type; empty for none.</param>
     /// <param name="value">The value.</param>
-    /// <exception cref="HistoryMismatchException">It was inserted and is there, or updated and is not.</exception>
+    /// <exception cref="HistoryMismatchException">
+    /// An inserted row already exists, or an updated row does not.
+    /// </exception>
     public void Write(
         ChangeOperation operation,
         byte[] table,
@@ -54,19 +56,19 @@ public sealed class HistoryReplay : IDisposable
         _progress.OnWrite(table, key, value, Position.Revision + 1);
     }
 
-    /// <summary>A row was removed.</summary>
-    /// <exception cref="HistoryMismatchException">It is not there.</exception>
+    /// <summary>Replays a delete.</summary>
+    /// <exception cref="HistoryMismatchException">The row does not exist.</exception>
     public void Remove(byte[] table, byte[] key)
     {
         _application.Remove(new RowId(table, key));
         _progress.OnRemove(table, key);
     }
 
-    /// <summary>Keeps a record of a subscription, unless it tells what has not happened here.</summary>
+    /// <summary>Stores a record of a subscription, unless it refers to changes that this store does not have.</summary>
     /// <param name="name">The subscription.</param>
     /// <param name="part">Which record.</param>
     /// <param name="record">The record, as the other store has it.</param>
-    /// <param name="isAtEnd">Whether this store has come as far as the other one.</param>
+    /// <param name="isAtEnd">Whether this store has caught up with the other one.</param>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void KeepProgress(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
@@ -74,16 +76,16 @@ public sealed class HistoryReplay : IDisposable
         Commit(Position);
     }
 
-    /// <summary>The rows of a range were removed together.</summary>
+    /// <summary>Replays the clearing of a range.</summary>
     public void Clear(byte[] table, KeyRange range, TableSize size) => _application.Clear(table, range, size);
 
-    /// <summary>Ends the transaction: all of it counts, or nothing.</summary>
+    /// <summary>Commits the transaction atomically.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Complete() => Commit(_application.Complete());
 
     /// <summary>
-    /// Keeps an outcome under its idempotency key, instead of any that is kept there; unless it is of a later revision than
-    /// the store has come to, for then what it tells has not happened here.
+    /// Stores an outcome under its idempotency key, replacing any existing one. Skips an outcome of a revision that
+    /// this store has not reached.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Keep(in KeptOutcomeRecord kept)
@@ -108,7 +110,9 @@ public sealed class HistoryReplay : IDisposable
         Commit(Position);
     }
 
-    /// <summary>Forgets the outcomes that are before a place in their order; all of them without one.</summary>
+    /// <summary>
+    /// Removes the outcomes that sort before <paramref name="place"/> by time and key; all of them if it is null.
+    /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void ForgetBefore(KeptOutcomeRecord? place)
     {
@@ -120,10 +124,10 @@ public sealed class HistoryReplay : IDisposable
         }
     }
 
-    /// <summary>Ends it: everything is on the disk.</summary>
-    /// <param name="position">Where the other store stands.</param>
+    /// <summary>Finishes a complete replay, and flushes the store.</summary>
+    /// <param name="position">The other store's position.</param>
     /// <param name="floor">The oldest revision that can be read there.</param>
-    /// <exception cref="HistoryMismatchException">This one does not stand there.</exception>
+    /// <exception cref="HistoryMismatchException">This store has not arrived at that position.</exception>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void End(in AppliedPosition position, long floor)
     {
@@ -145,7 +149,7 @@ public sealed class HistoryReplay : IDisposable
         _generation.Database.Flush();
     }
 
-    /// <summary>Brings everything to disk where it stands, short of where the other store does.</summary>
+    /// <summary>Finishes a partial replay at the current position, and flushes the store.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Stop()
     {

@@ -4,17 +4,17 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Removes what no revision from the floor on needs: for each change below it the version that it superseded, a
-/// delete's tombstone, and the change itself. The change log says which those are, so that sweeping costs as much as
-/// it removes and never walks what stays. It runs beside everything else; whoever reads an older view keeps it.
+/// Deletes the history that no revision from the floor on needs. For each change below the floor, that is the version
+/// it superseded, a delete's tombstone, and the change itself. The change log lists these, so the cost depends only on
+/// what is deleted. It runs concurrently with everything else, and older views are not affected.
 /// </summary>
 /// <remarks>
-/// A change at the floor stays, and with it the version it superseded: the feed shows what was before it. A crash in the
-/// middle only leaves more to be swept again, since a change goes after, or together with, what it names.
+/// A change at the floor stays, with the version it superseded, because the feed shows the previous value. A crash only
+/// leaves more to sweep, because a change is deleted after, or together with, the versions that it names.
 /// </remarks>
 internal sealed class HistorySweep(Database database)
 {
-    /// <summary>So much is removed at once: a write of this size holds up those of entries by no more than a few ms.</summary>
+    /// <summary>The batch size. A write of this size delays entries by a few milliseconds at most.</summary>
     private const int MostInBatch = 512;
     private const int MostBytesInBatch = 1 << 20;
 
@@ -22,16 +22,20 @@ internal sealed class HistorySweep(Database database)
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
     private byte[] _formerKey = [];
 
-    // Every change before it is gone already.
+    // All changes before this revision have been deleted.
     private long _next;
 
     /// <summary>The folder that it sweeps.</summary>
     public Database Database => database;
 
-    /// <summary>Removes some of it.</summary>
+    /// <summary>Deletes some of the history below the floor.</summary>
     /// <param name="floor">The oldest revision that can still be read.</param>
-    /// <param name="cleared">What was removed together, and must be moved into history before it can be removed from there.</param>
-    /// <param name="most">About so many versions and changes at most; one change is gone through whole.</param>
+    /// <param name="cleared">
+    /// The cleared ranges, whose rows must move into the history before they can be swept.
+    /// </param>
+    /// <param name="most">
+    /// The approximate maximum number of versions and changes. A revision is always processed completely.
+    /// </param>
     /// <param name="stop">Cancelled to end early.</param>
     /// <returns>How many were removed; less than <paramref name="most"/> when there is no more.</returns>
     public long Run(long floor, ClearedRanges cleared, long most, CancellationToken stop)
@@ -64,8 +68,8 @@ internal sealed class HistorySweep(Database database)
     }
 
     /// <summary>
-    /// Removes what the change at the floor superseded, which the feed alone shows, as what was before it: on a disk that is
-    /// low it may be most of what there is to give back, the rows that a delete has just removed.
+    /// Deletes the versions that the change at the floor superseded, which only the feed shows, as previous values. On
+    /// a low disk these may be most of what can be reclaimed: the rows that a delete has just removed.
     /// </summary>
     /// <param name="floor">The oldest revision that can still be read; everything below is swept.</param>
     /// <param name="stop">Cancelled to end early.</param>
@@ -121,7 +125,9 @@ internal sealed class HistorySweep(Database database)
         return removed;
     }
 
-    /// <summary>Removes the last versions of rows that were removed together: each stands behind its tombstone.</summary>
+    /// <summary>
+    /// Deletes the last versions of the rows of a cleared range. Each follows its tombstone in the history.
+    /// </summary>
     private long RemoveRange(WriteBatch batch, long revision, in ChangeReader range, bool withTombstones)
     {
         var removed = 0L;

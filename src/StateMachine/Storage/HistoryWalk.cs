@@ -1,12 +1,13 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Walks history row by row, standing on the version that was the newest at a revision; rows that did not exist then
-/// are passed over. It goes no further than it is asked to: there may be any number of them.
+/// Iterates over the history row by row, stopping at the version that was current at a revision, and skipping rows that
+/// did not exist then. It advances only up to the bound that the caller gives, because there may be any number of rows
+/// to skip.
 /// </summary>
 internal sealed class HistoryWalk : IPastRows
 {
-    // So many versions are cheaper to step over than to seek past.
+    // Stepping over this many versions is cheaper than a seek.
     private const int StepsBeforeSeek = 4;
 
     private readonly Cursor _cursor;
@@ -19,15 +20,15 @@ internal sealed class HistoryWalk : IPastRows
     private int _keyLength;
     private bool _started;
 
-    // Whether the cursor stands on a version, and whether that is of the row found last.
+    // Whether the cursor is on a version, and whether that belongs to the row found last.
     private bool _stands;
     private bool _isFound;
     private bool _isLookedUp;
 
-    /// <summary>Opens a walk.</summary>
-    /// <param name="view">The view to walk in.</param>
+    /// <summary>Opens the iterator.</summary>
+    /// <param name="view">The view to read.</param>
     /// <param name="from">The first row key.</param>
-    /// <param name="to">The first row key that is beyond.</param>
+    /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision.</param>
     /// <param name="descending">From the last key to the first.</param>
     public HistoryWalk(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
@@ -53,7 +54,15 @@ internal sealed class HistoryWalk : IPastRows
         var room = HistoryKey.RoomFor(bound);
         var limit = room <= HistoryKey.UsualLength ? stackalloc byte[HistoryKey.UsualLength] : new byte[room];
         limit = bound.IsEmpty ? default : limit[..HistoryKey.WriteGroup(limit, bound)];
-        _stands = !_started ? Start() : _isFound ? LeaveGroup() : _stands;
+        if (!_started)
+        {
+            _stands = Start();
+        }
+        else if (_isFound)
+        {
+            _stands = LeaveGroup();
+        }
+
         _isFound = false;
         while (_stands)
         {
@@ -135,7 +144,7 @@ internal sealed class HistoryWalk : IPastRows
             }
         }
 
-        // A group ends in 0x00 0x00, and 0x00 0x01 never stands in a key: this is just behind the group.
+        // A group ends in 0x00 0x00, and 0x00 0x01 never occurs in a key, so this seeks to just after the group.
         _sought[_groupLength - 1] = 1;
         var stands = _cursor.AtOrAfter(Group);
         _sought[_groupLength - 1] = 0;

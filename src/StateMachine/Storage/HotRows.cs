@@ -3,36 +3,38 @@ using System.IO.Hashing;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The records of rows that were written lately, as they are stored: what is written again is not searched for in RocksDB, whose
-/// search costs as much as a third of applying a small put. Rows that are long or were not written since the store was opened are
-/// never here. For the thread that applies, which alone writes rows, so that what is here is what RocksDB has.
+/// A set-associative cache of recently written rows. It saves the RocksDB lookup when a row is written again, which
+/// costs up to a third of applying a small put. It never has long rows, or rows that were not written since the store
+/// was opened. Only the applying thread uses it; that is the only writer of rows, so the cache always matches RocksDB.
 /// </summary>
 internal sealed class HotRows
 {
-    /// <summary>The longest key and record together, in bytes: of longer rows, copying costs more than searching.</summary>
+    /// <summary>
+    /// The maximum bytes of key and record together. For longer rows, copying costs more than a lookup.
+    /// </summary>
     public const int LongestRow = 512;
 
-    // 32,768 rows in sets of four: 20 MiB when every place has the longest one.
+    // 32,768 rows in sets of four: 20 MiB if every slot has a row of the maximum length.
     private const int Sets = 8192;
     private const int PlacesOfSet = 4;
     private const int Granularity = 64;
 
-    // The tag of an empty place.
+    // The tag of an empty slot.
     private const ushort NoRow = 0;
 
     private readonly Place[] _places = new Place[Sets * PlacesOfSet];
 
-    // A part of each key's hash. They fit the processor's cache, so a row that is not here costs no look at four others.
+    // Part of each key's hash. The tags fit the processor's cache, so a miss does not touch the four slots.
     private readonly ushort[] _tags = new ushort[Sets * PlacesOfSet];
 
-    // The tags of rows that were written once, and have no place yet.
+    // The tags of rows that were written once, and have no slot yet.
     private readonly ushort[] _seen = new ushort[Sets * PlacesOfSet];
     private uint _chance;
     private int _next;
 
     /// <summary>Looks for a row.</summary>
     /// <param name="rowKey">Its key.</param>
-    /// <param name="held">Where it stands.</param>
+    /// <param name="held">Its metadata.</param>
     /// <param name="record">Its record; valid until anything is written or removed.</param>
     public bool TryGet(ReadOnlySpan<byte> rowKey, out RowMetadata held, out ReadOnlyMemory<byte> record)
     {
@@ -49,8 +51,8 @@ internal sealed class HotRows
     }
 
     /// <summary>
-    /// Notes what a row is now. A row takes an empty place at once. It takes another row's place only when it is written again: copies of
-    /// rows that never come again cost time and cache.
+    /// Records a row's new state. A row gets an empty slot at once, but evicts another row only at its second write,
+    /// because caching rows that never return wastes time and processor cache.
     /// </summary>
     public void Set(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record)
     {
@@ -66,7 +68,8 @@ internal sealed class HotRows
         ref var seen = ref _seen[hash % (Sets * PlacesOfSet)];
         if (at < 0 && seen != TagOf(hash))
         {
-            // Half of the rivals for a tag's slot leave it alone, or two rows that take turns would keep each other out for ever.
+            // Overwrite another row's tag only half of the time. Otherwise two alternating rows would keep each other
+            // out forever.
             _chance = (_chance * 1_664_525) + 1_013_904_223;
             seen = seen == NoRow || _chance > int.MaxValue ? TagOf(hash) : seen;
             return;
@@ -103,7 +106,7 @@ internal sealed class HotRows
         }
     }
 
-    /// <summary>The place of a row; -1 for none.</summary>
+    /// <summary>The slot of a row; -1 for none.</summary>
     /// <param name="rowKey">Its key.</param>
     /// <param name="hash">The key's hash.</param>
     private int Find(ReadOnlySpan<byte> rowKey, out ulong hash)
@@ -122,7 +125,7 @@ internal sealed class HotRows
         return -1;
     }
 
-    /// <summary>A row's place.</summary>
+    /// <summary>One cached row.</summary>
     private struct Place
     {
         /// <summary>The key, then the record; may be longer than both.</summary>
@@ -130,7 +133,7 @@ internal sealed class HotRows
 
         public int KeyLength;
 
-        /// <summary>Of both.</summary>
+        /// <summary>The length of the key and the record together.</summary>
         public int Length;
 
         public RowMetadata Held;

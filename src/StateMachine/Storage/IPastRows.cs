@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Goes through rows that existed at a revision and were removed since. Its caller names each other row as a bound.</summary>
+/// <summary>
+/// Iterates over the rows that existed at a revision and have been removed since. The caller merges them with the
+/// current rows, by passing each current row's key as a bound.
+/// </summary>
 internal interface IPastRows : IDisposable
 {
     /// <summary>The row's key, without its table; valid until the next move.</summary>
@@ -9,8 +12,11 @@ internal interface IPastRows : IDisposable
     /// <summary>The version's record; valid until the next move.</summary>
     ReadOnlySpan<byte> Value { get; }
 
-    /// <summary>Moves to the next row that existed at the revision and comes before another one, whose own past is passed over.</summary>
-    /// <param name="bound">The other row's key, with its table; empty for none. It never goes back.</param>
+    /// <summary>
+    /// Moves to the next row that existed at the revision and comes before the bound. The bound's own old versions are
+    /// skipped.
+    /// </summary>
+    /// <param name="bound">A current row's key, with its table; empty for none. Bounds must not move backwards.</param>
     /// <returns>False when there is none; there may be one before a later bound.</returns>
     bool NextBefore(ReadOnlySpan<byte> bound);
 }

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine.Idempotency;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The family <see cref="Family.Keys"/>, over what the entry changed in it so far:
+/// The outcome records in <see cref="Family.Keys"/>, with the current entry's changes, indexed by key and by time:
 /// <code>
 /// 0x01, key                     = record
 /// 0x02, time:u64 (big-endian), key = length of the record:u32 (little-endian)
@@ -18,20 +18,21 @@ internal sealed class KeptRecords : IKeptRecords
     private const int TimeLength = 8;
     private const int ReadAhead = 64;
 
-    /// <summary>The first key behind the order of time.</summary>
+    /// <summary>The exclusive end of the index by time.</summary>
     public static readonly byte[] EndOfOrder = [ByTime + 1];
 
     private readonly Database _database;
     private readonly EntryBatch _batch;
     private readonly EntryMemory _memory;
 
-    // The entry's own: records by key (null for a forgotten one), what it keeps and what it forgot by time.
+    // The current entry's changes: records by key (null if removed), and the keys added to and removed from the index
+    // by time.
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> _changed = new(KeysByBytes.Instance);
     private readonly Dictionary<ReadOnlyMemory<byte>, int> _added = new(KeysByBytes.Instance);
     private readonly HashSet<ReadOnlyMemory<byte>> _removed = new(KeysByBytes.Instance);
     private long _since = long.MaxValue;
 
-    // The oldest stored ones, read ahead. No stored one is before the point from which the next are read.
+    // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom.
     private readonly Queue<KeptRecord> _oldest = new();
     private byte[] _nextFrom = [ByTime];
     private bool _leftOut;
@@ -104,7 +105,7 @@ internal sealed class KeptRecords : IKeptRecords
             return stored;
         }
 
-        // Seldom: nothing is stored yet, or all of it was kept at the same moment.
+        // Rare: nothing is stored yet, or all stored records have the same time as the new ones.
         var (least, length) = stored is { } first ? (OrderOf(first.Time, first.Key), first.Length) : (EndOfOrder, 0);
         foreach (var (order, added) in _added)
         {
@@ -128,7 +129,7 @@ internal sealed class KeptRecords : IKeptRecords
         }
     }
 
-    /// <summary>The entry was written.</summary>
+    /// <summary>Confirms the entry's changes, after it was written.</summary>
     public void Accept()
     {
         if (_changed.Count == 0)
@@ -136,8 +137,8 @@ internal sealed class KeptRecords : IKeptRecords
             return;
         }
 
-        // What was read ahead no longer holds when one in its middle was forgotten, or when one was kept before its end: of
-        // the same time as the last one, but with a lesser key.
+        // The read-ahead queue is stale if a record in its middle was removed, or if one was added before its end (with
+        // the same time as the last one, but a lower key).
         if (_leftOut || _added.Keys.Any(order => order.Span.SequenceCompareTo(_nextFrom) < 0))
         {
             ReadAnew();
@@ -147,7 +148,7 @@ internal sealed class KeptRecords : IKeptRecords
         End();
     }
 
-    /// <summary>Forgets the entry, if it was not written.</summary>
+    /// <summary>Discards the entry's changes, if it was not written.</summary>
     public void Clear()
     {
         if (_changed.Count > 0)
@@ -158,10 +159,10 @@ internal sealed class KeptRecords : IKeptRecords
         }
     }
 
-    /// <summary>Where the record of a key is.</summary>
+    /// <summary>The storage key of a record.</summary>
     public static byte[] KeyOf(byte[] key) => [ByKey, .. key];
 
-    /// <summary>Where a key stands in the order of time.</summary>
+    /// <summary>The key of a record in the index by time.</summary>
     public static byte[] OrderOf(long time, byte[] key)
     {
         var order = new byte[1 + TimeLength + key.Length];

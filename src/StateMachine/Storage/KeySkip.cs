@@ -1,7 +1,7 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Lets a walk at an old revision pass over rows that were inserted later. A row that was there then, and still is, has
+/// Lets a scan at an old revision skip rows that were inserted later. Any row that existed then, and still does, has
 /// its key in a run of the <see cref="CountIndex"/> up to that revision.
 /// </summary>
 internal sealed class KeySkip : IDisposable
@@ -16,7 +16,7 @@ internal sealed class KeySkip : IDisposable
         _blocks = view.Walk(Family.Meta, CountRun.BlockPrefix, CountRun.Behind(CountRun.BlockPrefix));
     }
 
-    /// <summary>Opens one; null when the runs do not reach the revision.</summary>
+    /// <summary>Returns null if the runs do not reach the revision.</summary>
     public static KeySkip? TryOpen(ReadView view, long revision)
     {
         using var runs = view.Walk(Family.Meta, CountRun.RunPrefix, CountRun.Behind(CountRun.RunPrefix));
@@ -24,7 +24,7 @@ internal sealed class KeySkip : IDisposable
         return cover is [.., var last] && last.End >= revision ? new KeySkip(view, cover) : null;
     }
 
-    /// <summary>The nearest key of any run, from a row key on in the walk's direction; null for none.</summary>
+    /// <summary>The nearest key of any run, starting at a row key in the scan's direction; null for none.</summary>
     public byte[]? Nearest(ReadOnlySpan<byte> rowKey, bool descending)
     {
         byte[]? nearest = null;
@@ -68,7 +68,7 @@ internal sealed class KeySkip : IDisposable
             }
         }
 
-        // The block before is named after its last key.
+        // The previous block is stored under its last key.
         return last is null && _blocks.AtOrBefore([.. name, .. rowKey]) && _blocks.Key.StartsWith(name)
             ? _blocks.Key[name.Length..].ToArray()
             : last;

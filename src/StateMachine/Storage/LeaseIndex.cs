@@ -3,7 +3,8 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The family <see cref="Family.LeaseRows"/>, over what the entry changed in it so far. It follows from the rows.
+/// The index from leases to their rows in <see cref="Family.LeaseRows"/>, with the current entry's changes. It is
+/// derived from the rows.
 /// <code>
 /// key = lease:u64 (big-endian), row key (see <see cref="RowKey"/>); value = nothing
 /// </code>
@@ -20,7 +21,7 @@ internal sealed class LeaseIndex
     private readonly EntryBatch _batch;
     private readonly SortedDictionary<byte[], bool> _pending = new(ByBytes);
 
-    // Of the leases that rows were put on since the store was opened: counted once, and followed from then on.
+    // The row counts of leases that got rows since the store was opened. Each is counted once, and then updated.
     private readonly Dictionary<long, long> _counts = [];
 
     public LeaseIndex(Database database, EntryBatch batch)
@@ -31,16 +32,16 @@ internal sealed class LeaseIndex
         IsInUse = cursor.First();
     }
 
-    /// <summary>Whether anything is, or since the store was opened was, listed.</summary>
+    /// <summary>Whether any row is listed, or has been since the store was opened.</summary>
     public bool IsInUse { get; private set; }
 
-    /// <summary>Writes the start that all keys of a lease share.</summary>
+    /// <summary>Writes the prefix that all keys of a lease share.</summary>
     public static void WritePrefix(Span<byte> target, long lease) => BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
     /// <summary>The key of the row that is listed.</summary>
     public static ReadOnlySpan<byte> RowKeyOf(ReadOnlySpan<byte> key) => key[LeaseLength..];
 
-    /// <summary>Lists a row with a lease, or no longer.</summary>
+    /// <summary>Adds a row to a lease's list, or removes it.</summary>
     public void Set(long lease, in RowId row, bool listed)
     {
         var key = new byte[LeaseLength + 1 + row.Table.Length + row.Key.Length];
@@ -51,7 +52,7 @@ internal sealed class LeaseIndex
             _counts[lease] = listed ? count + 1 : count - 1;
             if (_counts[lease] == 0)
             {
-                // Most leases end, and are never asked for again.
+                // Drop the count, because most leases end and are never queried again.
                 _counts.Remove(lease);
             }
         }
@@ -114,7 +115,7 @@ internal sealed class LeaseIndex
         return [.. keys.Select(static key => ToRowId(RowKeyOf(key)))];
     }
 
-    /// <summary>The rows of a range that are on leases, and on which, in the order of the leases.</summary>
+    /// <summary>The rows of a range that are on leases, with their lease ids, ordered by lease.</summary>
     public List<(long Lease, RowId Row)> InRange(ReadOnlySpan<byte> table, KeyRange range)
     {
         if (!IsInUse)
@@ -145,7 +146,7 @@ internal sealed class LeaseIndex
         return [.. keys.Select(static key => (BinaryPrimitives.ReadInt64BigEndian(key), ToRowId(RowKeyOf(key))))];
     }
 
-    /// <summary>Forgets the entry, written or not.</summary>
+    /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear() => _pending.Clear();
 
     private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key) =>

@@ -36,28 +36,30 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>The guards of all locks, which are part of what applying entries takes.</summary>
     public long Guards => Heap / 16;
 
-    /// <summary>When each lease ends, which only the leader keeps.</summary>
+    /// <summary>The deadlines of all leases, which only the leader tracks.</summary>
     public long Leases => Heap / 8;
 
     /// <summary>
-    /// What is left for all that clients can multiply. It is at most half of the heap, because the garbage collector
-    /// needs free space in proportion to the live objects.
+    /// The rest, for all memory that grows with clients' requests. It is at most half of the heap, because the garbage
+    /// collector needs free space in proportion to the live objects.
     /// </summary>
     public long Requests => Math.Clamp(
         Heap - RowCache - ReplicaCache - FileIndexes - Definitions - Program - FeedBuffer - Consensus,
         Heap / 8,
         Heap / 2);
 
-    /// <summary>The most values, names and brackets of one JSON body. A parsed one takes 12 bytes.</summary>
+    /// <summary>
+    /// The maximum number of values, names and brackets in one JSON body. Each takes 12 bytes when parsed.
+    /// </summary>
     public long JsonTokens => Heap / 48 / 12;
 
-    /// <summary>The most bytes of the rows that one transaction puts.</summary>
+    /// <summary>The maximum bytes of the rows that one transaction puts.</summary>
     public long TransactionRows => Math.Clamp(Heap / 48, 8 * MiB, 64 * MiB);
 
-    /// <summary>The most elements and members of a merged row.</summary>
+    /// <summary>The maximum number of elements and members of a merged row.</summary>
     public long MergedItems => Heap >> 14;
 
-    /// <summary>The most bytes of marks that a sweep of tombstones holds.</summary>
+    /// <summary>The maximum bytes of marks that a sweep of tombstones holds.</summary>
     public long SweepMarks => Math.Min(Heap / 512, 8 * MiB);
 
     /// <summary>How far a connection from another node reads ahead.</summary>

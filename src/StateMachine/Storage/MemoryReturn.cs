@@ -3,18 +3,22 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Gives the system back what entries have left. The garbage collector would wait until the heap is full, and in a
-/// container a full heap leaves RocksDB too little. The heap is the process's, whichever store has filled it.
+/// Returns memory to the operating system after large entries and records, by forcing collections and trimming the
+/// native heap. The garbage collector would wait until the heap is full, which in a container leaves too little for
+/// RocksDB. The class is static because all stores share the process's heap.
 /// </summary>
 public static class MemoryReturn
 {
-    /// <summary>Flushes and merges leave holes of several times the bytes that entries write.</summary>
+    /// <summary>
+    /// Trim the native heap after this many bytes. Flushes and compactions leave holes of several times the bytes
+    /// written.
+    /// </summary>
     private const long BytesOfTrim = 16 << 20;
 
-    /// <summary>The request of such an entry has left arrays that only a full collection frees.</summary>
+    /// <summary>The request of a longer entry leaves arrays that only a full collection frees.</summary>
     private const long LongEntry = 64 << 10;
 
-    /// <summary>A full collection takes about a tenth of a second for so many bytes of small objects.</summary>
+    /// <summary>A full collection takes about a tenth of a second for this many bytes of small objects.</summary>
     private const long QuickSmallObjects = 48 << 20;
 
     private const int LargeObjectHeap = 3;
@@ -31,8 +35,8 @@ public static class MemoryReturn
     private static long _allocatedAtBackground;
 
     /// <summary>
-    /// Whether a full collection stops all threads only briefly. That depends on the small objects, of which open
-    /// requests have millions. A leader that stands still for them loses its followers.
+    /// Whether a full collection would pause all threads only briefly. That depends on the number of small objects, of
+    /// which open requests can have millions. A leader that pauses for long loses its followers.
     /// </summary>
     private static bool IsQuick
     {
@@ -51,7 +55,7 @@ public static class MemoryReturn
 
     private static long LargeObjects => GC.GetGCMemoryInfo().GenerationInfo[LargeObjectHeap].SizeAfterBytes;
 
-    /// <summary>An entry was applied.</summary>
+    /// <summary>Called after an entry was applied. Collects or trims if enough garbage has accumulated.</summary>
     /// <param name="length">Its length.</param>
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void After(int length, long allocated)
@@ -75,7 +79,9 @@ public static class MemoryReturn
     /// Collects if the process is near the limit of its container. Only the system knows the sum of the heap, its free
     /// regions and RocksDB's memory.
     /// </summary>
-    /// <param name="length">The length of a body, answer or entry. Short ones cost nothing.</param>
+    /// <param name="length">
+    /// The length of a request body, a response or an entry. For short ones this does nothing.
+    /// </param>
     public static void WhenNearLimit(long length)
     {
         if (length <= LongEntry || !NativeHeap.IsShort)
@@ -105,8 +111,8 @@ public static class MemoryReturn
     }
 
     /// <summary>
-    /// A record of a table without a leader was read, written or received. Many threads leave their arrays behind, so
-    /// this goes by how far the heap has grown.
+    /// Called after a record of a table without a leader was read, written or received. Many threads leave arrays
+    /// behind, so this collects according to the growth of the heap.
     /// </summary>
     /// <param name="length">Its length.</param>
     public static void AfterRecord(long length)
@@ -131,25 +137,28 @@ public static class MemoryReturn
     }
 
     /// <summary>
-    /// How far the heap may grow until the next collection. Beyond half of its limit it gets less room for garbage,
-    /// since two stores and the program's code take the rest of a small container.
+    /// The heap size that triggers the next collection. Beyond half of the limit less garbage is allowed, because two
+    /// stores and the program's code take the rest of a small container.
     /// </summary>
-    /// <param name="left">What the last collection has left.</param>
+    /// <param name="left">The heap size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
     internal static long MostHeap(long left, long limit) =>
         Math.Clamp(limit / 2, left + (limit / 12), left + (limit / 4));
 
-    /// <summary>How much the process may hold until the next collection: about 60 % of a container.</summary>
-    /// <param name="left">What the last collection has left.</param>
+    /// <summary>The resident size that triggers the next collection: about 60 % of a container.</summary>
+    /// <param name="left">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
     internal static long MostResident(long left, long limit) => Math.Max(limit / 5 * 4, left + (limit / 12));
 
-    /// <summary>How much it may hold before even a long pause is the lesser harm: about 80 % of a container.</summary>
-    /// <param name="left">What the last collection has left.</param>
+    /// <summary>The resident size above which even a long pause is acceptable: about 80 % of a container.</summary>
+    /// <param name="left">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
     internal static long CriticalResident(long left, long limit) => Math.Max(limit / 15 * 16, left + (limit / 12));
 
-    /// <summary>Frees garbage for the heap's own use, so that it need not grow, while all threads go on.</summary>
+    /// <summary>
+    /// Starts a background collection, which frees garbage for reuse without pausing threads, so that the heap need not
+    /// grow.
+    /// </summary>
     private static void CollectInBackground()
     {
         var allocated = GC.GetTotalAllocatedBytes();

@@ -86,7 +86,7 @@ internal static class MetaRecords
         writer.AssertFull();
     }
 
-    /// <summary>The revision up to which a store's table sizes are right; null when it has none.</summary>
+    /// <summary>The revision up to which a store's table sizes are up to date; null when it has none.</summary>
     public static long? ReadSizes(Database database)
     {
         using var record = database.Get(Family.Meta, SizesKey);

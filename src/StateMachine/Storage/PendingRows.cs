@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>What the transactions of one entry did so far, row by row, for the ones that come after them.</summary>
+/// <summary>
+/// The rows that an entry's transactions have changed so far, so that its later transactions see them before the batch
+/// is written.
+/// </summary>
 internal sealed class PendingRows
 {
     private const int KeptCapacity = 4096;
@@ -14,21 +17,24 @@ internal sealed class PendingRows
 
     public PendingRows() => _bySpan = _rows.GetAlternateLookup<ReadOnlySpan<byte>>();
 
-    /// <summary>Whether the entry changed this row, and what became of it.</summary>
+    /// <summary>Returns the row's new state if the entry has changed it.</summary>
     public bool TryGet(ReadOnlySpan<byte> rowKey, out PendingRow row)
     {
         row = default;
         return _rows.Count > 0 && _bySpan.TryGetValue(rowKey, out row);
     }
 
-    /// <summary>Notes what became of a row; the key must stay as it is until <see cref="Clear"/>.</summary>
+    /// <summary>Records a row's new state. The caller must not modify the key until <see cref="Clear"/>.</summary>
     public void Set(ReadOnlyMemory<byte> rowKey, in PendingRow row)
     {
         _rows[rowKey] = row;
         _inOrder?.Add(rowKey);
     }
 
-    /// <summary>The changed rows' keys from one on and before another, which is greater, in the order of their bytes.</summary>
+    /// <summary>
+    /// Adds the keys of the changed rows in a range to a list, in order. The end is exclusive, and must be greater than
+    /// the start.
+    /// </summary>
     public void AddKeysBetween(List<ReadOnlyMemory<byte>> keys, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         if (_rows.Count == 0)
@@ -36,7 +42,7 @@ internal sealed class PendingRows
             return;
         }
 
-        // Ordered when the first range asks, and kept so for the others of the entry.
+        // Sort at the first range request. Set maintains the order from then on.
         _inOrder ??= new SortedSet<ReadOnlyMemory<byte>>(_rows.Keys, Order);
         var end = to.ToArray();
         foreach (var key in _inOrder.GetViewBetween(from.ToArray(), end))
@@ -54,13 +60,13 @@ internal sealed class PendingRows
         _rows.Clear();
         if (_rows.Capacity > KeptCapacity)
         {
-            // Clearing costs as much as the largest entry ever took.
+            // Shrink, because the cost of clearing depends on the capacity.
             _rows.TrimExcess(KeptCapacity);
         }
     }
 }
 
-/// <summary>What became of a row within an entry.</summary>
-/// <param name="Held">Where it stands; none when it was removed.</param>
+/// <summary>The state of a row within an entry.</summary>
+/// <param name="Held">Its metadata; none if it was removed.</param>
 /// <param name="Record">Its record; empty when it was removed.</param>
 internal readonly record struct PendingRow(RowMetadata Held, ReadOnlyMemory<byte> Record);

@@ -2,7 +2,7 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>A value where RocksDB keeps it, uncopied, until it is disposed; or none.</summary>
+/// <summary>The result of a lookup: a value in RocksDB's own memory, valid until it is disposed, or nothing.</summary>
 internal readonly unsafe struct PinnedValue(nint slice) : IDisposable
 {
     public bool Found => slice != 0;

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Restores the records of subscriptions. An increment has them only as they were at its end. A replay that stops
-/// earlier must not take them: they would count events as finished whose work, or whose dead letters, it has undone.
+/// Restores the records of subscriptions during a replay. An incremental backup has them only as of its end. A replay
+/// that stops earlier must not use those: they would mark events as finished whose effects or dead letters are not
+/// restored.
 /// </summary>
 /// <param name="changes">The store.</param>
 internal sealed class ProgressReplay(RowChanges changes)
@@ -15,7 +16,7 @@ internal sealed class ProgressReplay(RowChanges changes)
 
     private readonly HashSet<string> _redefined = [];
 
-    /// <summary>Follows a row that the replay has written.</summary>
+    /// <summary>Called for each row that the replay writes.</summary>
     public void OnWrite(byte[] table, byte[] key, ReadOnlySpan<byte> value, long revision)
     {
         if (table.AsSpan().SequenceEqual(_definitions))
@@ -33,7 +34,7 @@ internal sealed class ProgressReplay(RowChanges changes)
         }
     }
 
-    /// <summary>Follows a row that the replay has removed.</summary>
+    /// <summary>Called for each row that the replay removes.</summary>
     public void OnRemove(byte[] table, byte[] key)
     {
         foreach (var part in table.AsSpan().SequenceEqual(_definitions) ? ProgressRecord.Parts : [])
@@ -42,7 +43,7 @@ internal sealed class ProgressReplay(RowChanges changes)
         }
     }
 
-    /// <summary>Takes a record from the increment's end, if it holds where the replay stands.</summary>
+    /// <summary>Stores a record from the backup's end, if it is valid at the replay's position.</summary>
     public void Keep(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
         // Secrets change only together with the definition's row.
@@ -55,8 +56,8 @@ internal sealed class ProgressReplay(RowChanges changes)
     }
 
     /// <summary>
-    /// The replay stops before the increment's end. Where no row tells a subscription's starts, a write of its
-    /// definition may have been a replay from anywhere.
+    /// Called when the replay stops before the backup's end. If a subscription was redefined and no row records its
+    /// start, it may have been rewound to any position, so its position becomes unknown.
     /// </summary>
     public void Stop()
     {

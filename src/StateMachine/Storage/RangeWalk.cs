@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Walks the rows of a range as they stood at a revision: those whose present version is old enough, and for the
-/// others what history has, in the order of their keys.
+/// Iterates in key order over the rows of a range as of a revision. It uses a row's current version if that is old
+/// enough, and otherwise the history, which also supplies the rows that have been removed since.
 /// </summary>
 internal sealed class RangeWalk : IDisposable
 {
@@ -20,10 +20,10 @@ internal sealed class RangeWalk : IDisposable
     private bool _hasPresent;
     private bool _onPresent;
 
-    /// <summary>Opens a walk.</summary>
-    /// <param name="view">The view to walk in.</param>
+    /// <summary>Opens the iterator.</summary>
+    /// <param name="view">The view to read.</param>
     /// <param name="from">The first row key.</param>
-    /// <param name="to">The first row key that is beyond, a table's end if no other.</param>
+    /// <param name="to">The exclusive end, as a row key; the table's end if the range has none.</param>
     /// <param name="revision">The revision.</param>
     /// <param name="descending">From the last key to the first.</param>
     public RangeWalk(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
@@ -32,7 +32,7 @@ internal sealed class RangeWalk : IDisposable
         _revision = revision;
         _descending = descending;
         _present = view.Walk(Family.Rows, from, to);
-        // Nothing of the past shows at the view's own revision.
+        // At the view's own revision the history is not needed.
         _past = revision < view.Position.Revision
             ? ChangedRows.TryOpen(view, from, to, revision, descending) ?? (IPastRows)new HistoryWalk(view, from, to, revision, descending)
             : null;
@@ -60,7 +60,7 @@ internal sealed class RangeWalk : IDisposable
 
         while (true)
         {
-            // The present row has its version already, so its own past is passed over.
+            // The current row's version is already known, so NextBefore skips that row's history.
             _onPresent = _past is null || !_past.NextBefore(_hasPresent ? _present.Key : default);
             if (!_onPresent || !_hasPresent || !_cleared.Any || !IsRemoved())
             {
@@ -81,10 +81,15 @@ internal sealed class RangeWalk : IDisposable
 
     private bool MovePresent() => _descending ? _present.Previous() : _present.Next();
 
-    /// <summary>Whether the present row was removed together with others by then, and is not moved yet.</summary>
+    /// <summary>
+    /// Whether the current row had been cleared by the revision, but has not yet moved to the history.
+    /// </summary>
     private bool IsRemoved() => _cleared.RevisionOf(_present.Key, RowRecord.RevisionOf(_present.Value), _revision) > 0;
 
-    /// <summary>Passes over rows that were made later, and looks up the earlier version of a row that was only changed.</summary>
+    /// <summary>
+    /// Skips rows that were created after the revision, and looks up the earlier version of a row that was only
+    /// changed.
+    /// </summary>
     private bool SkipNewer(bool stands)
     {
         _isEarlier = false;
@@ -104,7 +109,7 @@ internal sealed class RangeWalk : IDisposable
         return stands;
     }
 
-    /// <summary>Goes to the next key that may have been there at the revision.</summary>
+    /// <summary>Jumps to the next key that may have existed at the revision.</summary>
     private bool Skip()
     {
         _skip ??= _maySkip ? KeySkip.TryOpen(_view, _revision) : null;

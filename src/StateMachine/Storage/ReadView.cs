@@ -3,15 +3,15 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The rows as they stand at one applied position: a RocksDB snapshot shared by all who read there. The thread that
-/// applies makes one after each entry, so reading takes no lock and waits for nobody.
+/// The rows at one applied position: a reference-counted RocksDB snapshot that all readers of that position share. The
+/// applying thread creates one after each entry, so reads take no lock and never wait.
 /// </summary>
 internal sealed class ReadView
 {
     private readonly nint _snapshot;
     private UserCount _users = new();
 
-    /// <summary>Takes it; the one that applies is its first user.</summary>
+    /// <summary>Takes the snapshot. The applying thread holds the first reference.</summary>
     public ReadView(Database database, in AppliedPosition position, long floor, ClearedRanges cleared)
     {
         Invariant.Holds(database.TryEnter(), "views are made of an open store");
@@ -31,19 +31,19 @@ internal sealed class ReadView
     /// <summary>The oldest revision that can be read.</summary>
     public long Floor { get; }
 
-    /// <summary>What was removed together and may stand among the rows yet.</summary>
+    /// <summary>The cleared ranges whose rows may still be in <see cref="Family.Rows"/>.</summary>
     public ClearedRanges Cleared { get; }
 
-    /// <summary>Reads at this view.</summary>
+    /// <summary>The RocksDB read options for this snapshot.</summary>
     public nint ReadOptions { get; }
 
     public Cursor Walk(Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>
         new(Database, family, _snapshot, from, to);
 
-    /// <summary>Counts a user in; false when it is gone already and a newer one stands in its place.</summary>
+    /// <summary>Adds a reference; false if the view has been released, because a newer one replaced it.</summary>
     public bool TryEnter() => _users.TryEnter();
 
-    /// <summary>Counts a user out; the last one lets it go.</summary>
+    /// <summary>Releases a reference. The last one releases the snapshot.</summary>
     public void Leave()
     {
         if (_users.Leave())

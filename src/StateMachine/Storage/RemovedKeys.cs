@@ -1,19 +1,23 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Keeps a sample of the keys that were removed from <see cref="Family.Rows"/>. RocksDB keeps a marker for each, and
-/// every list steps over the markers until their files are rewritten. One thread adds at a time, and another one takes.
+/// Samples the keys that were removed from <see cref="Family.Rows"/>, to find ranges worth rewriting. RocksDB keeps a
+/// deletion marker for each key, and every scan must skip the markers until their files are rewritten. One thread at a
+/// time adds, and another takes.
 /// </summary>
 internal sealed class RemovedKeys
 {
-    /// <summary>One key in so many is a sample.</summary>
+    /// <summary>One in this many keys is sampled.</summary>
     private const int Stride = 128;
 
-    /// <summary>A list steps over the markers of fewer samples in about a millisecond.</summary>
+    /// <summary>
+    /// The minimum number of neighbouring samples for a rewrite. A scan skips the markers of fewer in about a
+    /// millisecond.
+    /// </summary>
     private const int Many = 12;
 
     /// <summary>
-    /// Two samples are neighbours up to this distance. Markers that are spread more thinly slow no list.
+    /// The maximum distance between neighbouring samples. Markers that are further apart do not slow down scans.
     /// </summary>
     private const long MostBytesBetween = Stride * 4096;
 
@@ -31,7 +35,7 @@ internal sealed class RemovedKeys
     /// <summary>Whether <see cref="Take"/> may find something.</summary>
     public bool HasNew => _hasNew;
 
-    /// <summary>Notes that a row was removed.</summary>
+    /// <summary>Records that a row was removed.</summary>
     public void Add(ReadOnlySpan<byte> rowKey)
     {
         if (++_skipped < Stride)
@@ -44,7 +48,7 @@ internal sealed class RemovedKeys
         {
             if (_samples.Count == MostSamples)
             {
-                // Every other one goes, so that the rest still covers all of a long range.
+                // Drop every other sample, so that the rest still covers all of a long range.
                 Keep(_samples.Where(static (_, at) => at % 2 == 0));
             }
 
@@ -53,7 +57,7 @@ internal sealed class RemovedKeys
         }
     }
 
-    /// <summary>Takes keys between which many markers lie close together; null when there are none.</summary>
+    /// <summary>Removes and returns a key range that is dense with markers; null if there is none.</summary>
     /// <param name="bytesBetween">About how many bytes of files lie between two keys.</param>
     /// <param name="room">How many bytes of files may be rewritten.</param>
     public (byte[] First, byte[] Last)? Take(Func<byte[], byte[], long> bytesBetween, long room)

@@ -2,12 +2,12 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>Rows that are removed together, and stand where they stood until they are moved.</content>
+/// <content>Clearing a range. Its rows stay in place, hidden, until they are moved to the history.</content>
 internal sealed partial class RowChanges
 {
     private ClearedRanges _written = cleared;
 
-    /// <summary>What was removed together and is not moved yet.</summary>
+    /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
     public ClearedRanges Cleared { get; private set; } = cleared;
 
     public TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision)
@@ -18,7 +18,7 @@ internal sealed partial class RowChanges
             return rows.SizeOf(table, range, long.MaxValue, known);
         }
 
-        // Something of this entry came before, and is in no view yet.
+        // This entry has earlier changes that no view has yet, so scan through the pending rows.
         var size = default(TableSize);
         using var walk = Walk(Encoding.UTF8.GetBytes(table), range.Start.Span, range.End.Span, descending: false);
         while (walk.Next())
@@ -65,10 +65,12 @@ internal sealed partial class RowChanges
         _hot.Clear();
     }
 
-    /// <summary>Some of it was moved, between two entries.</summary>
+    /// <summary>Called between entries, after some cleared rows have moved to the history.</summary>
     public void Settled(ClearedRanges left) => Cleared = _written = left;
 
-    /// <summary>What was found may have been removed together with others: then it is moved now, and nothing was found.</summary>
+    /// <summary>
+    /// If the found row belongs to a cleared range, moves it to the history now and reports it as absent.
+    /// </summary>
     private RowMetadata Settle(ReadOnlySpan<byte> rowKey)
     {
         if (!_found.Exists || Cleared.RevisionOf(rowKey, _found.Revision) is not (> 0 and var removed))

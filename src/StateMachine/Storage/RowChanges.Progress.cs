@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed partial class RowChanges
 {
     /// <summary>
-    /// Whether the store has had such a record. An entry that fails ends the store, so this never goes back.
+    /// Whether the store has ever had such a record. It is never reset, because a failed entry is fatal to the store.
     /// </summary>
     public bool HasProgress { get; private set; } = StoreFormat.HasProgress(database);
 
@@ -18,7 +18,7 @@ internal sealed partial class RowChanges
 
         if (!HasProgress)
         {
-            // An older version would drop the history that subscriptions hold.
+            // Raise the format, because an older version would drop the history that subscriptions hold.
             batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.WithProgress]);
             HasProgress = _usesFormer = true;
         }

@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Gathers one entry's row changes in its write batch, over the rows as they are stored. For one thread.</summary>
+/// <summary>
+/// Collects one entry's row changes in its write batch. A lookup tries the entry's own changes, the cache of recently
+/// written rows, the prefetched rows, and then RocksDB. Not thread-safe.
+/// </summary>
 internal sealed partial class RowChanges(
     Database database, EntryBatch batch, EntryMemory memory, TableSizes sizes, long floor, ClearedRanges cleared,
     long revision)
@@ -20,10 +23,10 @@ internal sealed partial class RowChanges(
     private bool _isLast;
     private bool _hasExpected;
 
-    // Whether something was noted of rows that is not written yet.
+    // Whether the cache of hot rows has changes that are not yet written.
     private bool _isHotAhead;
 
-    // The row found last: its key, where it stands, and its record in RocksDB's memory or in ours.
+    // The row found last: its key, its metadata, and its record, either pinned in RocksDB or copied.
     private int _keyLength;
     private RowMetadata _found;
     private PinnedValue _stored;
@@ -40,10 +43,12 @@ internal sealed partial class RowChanges(
     /// <summary>Whether the store uses <see cref="Family.Former"/> with this entry.</summary>
     public bool UsesFormer => _usesFormer;
 
-    /// <summary>How many changes were logged since the <see cref="CountIndex"/> was last told.</summary>
+    /// <summary>
+    /// The weight of the changes logged since the <see cref="CountIndex"/> was last asked to catch up.
+    /// </summary>
     public long Unindexed { get; set; }
 
-    /// <summary>Where rows were removed.</summary>
+    /// <summary>A sample of the removed keys.</summary>
     public RemovedKeys Removed { get; } = new();
 
     private ReadOnlySpan<byte> FoundRecord => _stored.Found ? _stored.Bytes : _copied.Span;
@@ -137,7 +142,7 @@ internal sealed partial class RowChanges(
         batch.Put(Family.Rows, rowKey, record.Span);
         Remember(rowKey, new PendingRow(after, fits || _isLast ? record : memory.Spill(record.Span)));
 
-        // From here on what was found is no longer to be had: its copy is overwritten.
+        // Release the found row first, because updating the cache overwrites its copy.
         Release();
         _isHotAhead = true;
         _hot.Set(rowKey, after, record.Span);
@@ -190,16 +195,16 @@ internal sealed partial class RowChanges(
         Unindexed += CountedChanges.WeightOf(new ChangeReader(record).Count, record.Length);
         if (record.Length == ChangeList.HeaderLength)
         {
-            // Versions that know no raised revisions must not open this folder any more.
+            // Raise the format, so that versions which do not know raised revisions can't open this store.
             UseNewestFormat();
         }
     }
 
-    /// <summary>The entry is written.</summary>
-    /// <param name="revision">The revision that it led to.</param>
+    /// <summary>Confirms the entry's changes, after it was written.</summary>
+    /// <param name="revision">The revision after the entry.</param>
     public void Accept(long revision) => (_isHotAhead, _written, _revision, database.UsesFormer) = (false, Cleared, revision, _usesFormer);
 
-    /// <summary>Forgets the entry, written or not.</summary>
+    /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
     {
         Release();
@@ -238,7 +243,7 @@ internal sealed partial class RowChanges(
         batch.Put(Family.History, _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision)), tombstone);
     }
 
-    /// <summary>Moves the present version, if there is one, into history as it is.</summary>
+    /// <summary>Moves the current version, if any, unchanged into the history.</summary>
     /// <returns>The length of the row's group in the history key's buffer; 0 when there was none.</returns>
     private int Supersede(ReadOnlySpan<byte> rowKey, in RowMetadata held, ReadOnlySpan<byte> record)
     {

@@ -8,13 +8,15 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal static class RowKey
 {
-    /// <summary>The longest one of a row whose key has <see cref="FieldLimits.MaximumKeyLength"/> at most, as nearly all have.</summary>
+    /// <summary>
+    /// The maximum length for a row whose key is within <see cref="FieldLimits.MaximumKeyLength"/>, as nearly all are.
+    /// </summary>
     public const int UsualLength = 1 + FieldLimits.MaximumTableLength + FieldLimits.MaximumKeyLength;
 
-    /// <summary>The longest start of a table's keys.</summary>
+    /// <summary>The maximum length of a table's key prefix.</summary>
     public const int MaximumPrefixLength = 1 + FieldLimits.MaximumTableLength;
 
-    /// <summary>Writes the start that all keys of a table share.</summary>
+    /// <summary>Writes the prefix that all keys of a table share.</summary>
     /// <returns>Its length.</returns>
     public static int WritePrefix(Span<byte> target, string table)
     {
@@ -25,7 +27,7 @@ internal static class RowKey
         return 1 + length;
     }
 
-    /// <summary>Writes the start that all keys of a table share.</summary>
+    /// <summary>Writes the prefix that all keys of a table share.</summary>
     /// <returns>Its length.</returns>
     public static int WritePrefix(Span<byte> target, ReadOnlySpan<byte> table)
     {
@@ -34,7 +36,7 @@ internal static class RowKey
         return 1 + table.Length;
     }
 
-    /// <summary>Writes a whole key.</summary>
+    /// <summary>Writes a row key.</summary>
     /// <returns>Its length.</returns>
     public static int Write(Span<byte> target, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
@@ -43,7 +45,7 @@ internal static class RowKey
         return prefix + key.Length;
     }
 
-    /// <summary>Writes a whole key into memory that is made longer when it is too short.</summary>
+    /// <summary>Writes a row key into a buffer, growing the buffer if necessary.</summary>
     /// <returns>Its length.</returns>
     public static int Write(ref byte[] memory, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
@@ -51,7 +53,7 @@ internal static class RowKey
         return Write(memory, table, key);
     }
 
-    /// <summary>Makes memory longer when it is too short; what is in it stays.</summary>
+    /// <summary>Grows a buffer if it is too short, preserving its content.</summary>
     public static void MakeRoom(ref byte[] memory, int length)
     {
         if (memory.Length < length)
@@ -60,7 +62,7 @@ internal static class RowKey
         }
     }
 
-    /// <summary>The first key of a range, and the first that is beyond.</summary>
+    /// <summary>The inclusive start and the exclusive end of a range, as row keys.</summary>
     public static (byte[] From, byte[] To) Range(ReadOnlySpan<byte> table, KeyRange range)
     {
         byte[] from = [(byte)table.Length, .. table, .. range.Start.Span];
@@ -73,7 +75,7 @@ internal static class RowKey
         return (from, to);
     }
 
-    /// <summary>Turns the start of a table's keys into the first key after all of them.</summary>
+    /// <summary>Turns a table's prefix into the first key after all of its keys.</summary>
     public static void MakeSuccessor(Span<byte> prefix)
     {
         Invariant.Holds(prefix[^1] < byte.MaxValue, "no UTF-8 ends in 0xFF");

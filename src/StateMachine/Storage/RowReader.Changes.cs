@@ -18,13 +18,13 @@ internal sealed partial class RowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var tables = new SortedSet<byte[]>(Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right)));
-        // What was all removed since has its rows in history alone.
+        // A table whose rows were all removed appears only in the history.
         Collect(Family.Rows, tables);
         Collect(Family.History, tables);
         return [.. tables.Select(prefix => Encoding.UTF8.GetString(prefix.AsSpan(1)))];
     }
 
-    /// <summary>Goes from table to table: one look each, whatever they hold.</summary>
+    /// <summary>Collects the tables' prefixes with one seek for each table.</summary>
     private void Collect(Family family, SortedSet<byte[]> tables)
     {
         Span<byte> sought = stackalloc byte[RowKey.MaximumPrefixLength];

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The outcomes kept under idempotency keys.</summary>
+/// <summary>The outcomes stored under idempotency keys.</summary>
 internal sealed partial class RowReader
 {
     public IEnumerable<KeptOutcomeRecord> KeptSince(long time)

@@ -2,13 +2,13 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>How much there is.</summary>
+/// <summary>The counts and sizes of tables and ranges.</summary>
 internal sealed partial class RowReader
 {
-    /// <summary>Of more revisions than this, rows are counted anew.</summary>
+    /// <summary>A known size that is older than this many revisions is counted again.</summary>
     private const long MostSince = 100_000;
 
-    /// <summary>So many rows, or bytes of values, are walked sooner than the count index is asked.</summary>
+    /// <summary>Up to this many rows, or bytes of values, a scan is faster than the count index.</summary>
     private const int FewRows = 32;
 
     private const int FewBytes = 32 << 10;
@@ -54,7 +54,7 @@ internal sealed partial class RowReader
 
     public long MemoryToRemove(string table, KeyRange range, bool together, long most)
     {
-        // Most tables are small enough as a whole, so that nothing need be walked.
+        // For most tables, an upper bound for the whole table is small enough to skip the scan.
         var all = SizeOf(table);
         var bound = (all.Rows * RemovalMemory.OfLeasedRow(0)) + RemovalMemory.OfLeasedRow(all.Bytes);
         if (IsEmpty(range) || bound <= most / Transaction.MaximumOperations)
@@ -125,7 +125,7 @@ internal sealed partial class RowReader
         return size;
     }
 
-    /// <summary>What was known, with what was written since; null when that is not to be had.</summary>
+    /// <summary>Updates an earlier size with the changes since; null if that is not possible.</summary>
     private TableSize? GoOn(string table, KeyRange range, KnownSize known)
     {
         var now = view.Position.Revision;

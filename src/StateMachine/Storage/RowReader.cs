@@ -2,7 +2,10 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Reads one view.</summary>
+/// <summary>
+/// Reads rows, history and metadata from one <see cref="ReadView"/>. It owns one reference to the view, which
+/// <see cref="Dispose"/> releases.
+/// </summary>
 internal sealed partial class RowReader(ReadView view) : IRowReader
 {
     private List<IDisposable>? _walks;
@@ -86,7 +89,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
         if (count == most)
         {
-            // The first key behind the last one that was counted.
+            // The first key after the last one that was counted.
             rest = rest with { Start = (byte[])[.. walk.Key, 0] };
         }
 
@@ -108,7 +111,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
         _disposed = true;
         _history?.Dispose();
-        // Whoever stopped in the middle of a range must not keep RocksDB's memory.
+        // Release the RocksDB memory of iterators that callers abandoned.
         _walks?.ForEach(static walk => walk.Dispose());
         view.Leave();
     }

@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// rest      = created:i64, version:i64, content type length:u8, content type, value (to the end); nothing of a tombstone
 /// flags     = 0x01 tombstone, 0x02 a lease follows the revision
 /// </code>
-/// The other flags are kept for fields that stand, in the order of their flags, behind the revision and the lease: 0x04
+/// Other flags are reserved for fields that follow the revision and the lease, in the order of their flags: 0x04
 /// origin, 0x08 hybrid time. All numbers are little-endian.
 /// </summary>
 internal readonly ref struct RowRecord
@@ -34,7 +34,7 @@ internal readonly ref struct RowRecord
     /// <summary>Whether the row was removed at this revision.</summary>
     public bool IsTombstone { get; }
 
-    /// <summary>Where the version stands; a tombstone has its revision alone.</summary>
+    /// <summary>The version's metadata. A tombstone has only its revision.</summary>
     public RowMetadata Held { get; }
 
     public ReadOnlySpan<byte> ContentType { get; }
@@ -93,14 +93,14 @@ internal readonly ref struct RowRecord
         return new RowRecord(isTombstone: false, held, contentType, reader.Rest());
     }
 
-    /// <summary>The revision alone, for a walk that skips most versions.</summary>
+    /// <summary>Reads only the revision, for a scan that skips most versions.</summary>
     public static long RevisionOf(ReadOnlySpan<byte> record)
     {
         Invariant.Holds(record.Length >= TombstoneLength && record[0] == Format, "a row record is of a known format");
         return BinaryPrimitives.ReadInt64LittleEndian(record[2..]);
     }
 
-    /// <summary>Copies it into a row of its own, key and value in one array.</summary>
+    /// <summary>Copies the record into a <see cref="Row"/>, with key and value in one array.</summary>
     public Row ToRow(ReadOnlySpan<byte> key)
     {
         var bytes = GC.AllocateUninitializedArray<byte>(key.Length + Value.Length);

@@ -1,17 +1,17 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>The count index follows the entries, on a thread of its own.</content>
+/// <content>Updating the count index on a background thread.</content>
 public sealed partial class RowStore
 {
     // Held while the index is written.
     private readonly Lock _indexing = new();
 
-    // How often the thread was asked for since it last looked; 0 while none runs.
+    // The requests that the indexing thread has not yet handled; 0 while no thread runs.
     private int _indexRequests;
     private volatile bool _isClosing;
 
     /// <summary>Brings the count index up to date, on the caller's thread.</summary>
-    /// <param name="whole">Its runs reach at least this revision afterwards, unless it is stopped.</param>
+    /// <param name="whole">A revision that the index must reach, unless it is stopped.</param>
     /// <param name="stop">Cancelled to end early.</param>
     /// <returns>The last revision that its runs have.</returns>
     internal long IndexCounts(long whole, CancellationToken stop)
@@ -29,7 +29,7 @@ public sealed partial class RowStore
             {
                 if (generation.Counts.Follow(view, whole, Stops) && !Stops())
                 {
-                    // Readers of an idle store would not see the new runs.
+                    // Publish a new view. Otherwise readers of an idle store would not see the new runs.
                     Renew();
                 }
 
@@ -73,7 +73,7 @@ public sealed partial class RowStore
             }
             catch (Exception failed) when (failed is StorageException or InvariantException)
             {
-                // Counts walk the rows meanwhile. The next entry or sweep meets the same fault, and reports it.
+                // Counts scan the rows meanwhile. The next entry or sweep hits the same failure, and reports it.
             }
         }
         while (Interlocked.Add(ref _indexRequests, -seen) > 0);
@@ -84,7 +84,7 @@ public sealed partial class RowStore
         _isClosing = true;
         lock (_indexing)
         {
-            // Whoever held it has left its view.
+            // Acquiring the lock waits until the indexer has released its view.
         }
     }
 }

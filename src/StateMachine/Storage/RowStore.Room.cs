@@ -1,9 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>What is removed leaves the rows, then history, then the disk.</content>
+/// <content>Cleanup in three stages: settling cleared rows, sweeping the history, and reclaiming disk space.</content>
 public sealed partial class RowStore
 {
-    /// <summary>For so long a step waits for entries that wait themselves.</summary>
+    /// <summary>How long a settling step yields to an entry that waits for the lock.</summary>
     private static readonly TimeSpan _courtesy = TimeSpan.FromMilliseconds(20);
 
     private HistorySweep? _sweep;
@@ -39,7 +39,7 @@ public sealed partial class RowStore
                 _sweep = new HistorySweep(database);
             }
 
-            // The count index needs each change before it goes.
+            // The count index must read each change before it is swept.
             var floor = StoreFormat.ReadFloor(database);
             var indexed = floor > 1 ? IndexCounts(floor, stop) : 0;
             return _sweep.Run(Math.Min(floor, indexed + 1), _generation.Cleared, most, stop);
@@ -117,16 +117,18 @@ public sealed partial class RowStore
         }
     }
 
-    /// <summary>Moves some of the rows that were removed together first.</summary>
-    /// <param name="keepsLast">Whether what the oldest revision itself removed can still be read as what was before.</param>
-    /// <param name="room">How many bytes the disk has for it.</param>
-    /// <param name="most">How many it may go through.</param>
-    /// <param name="rows">How many it went through.</param>
+    /// <summary>Moves some rows of the oldest cleared range into the history.</summary>
+    /// <param name="keepsLast">
+    /// Whether rows that the oldest revision itself cleared must stay readable as previous values.
+    /// </param>
+    /// <param name="room">The available disk space.</param>
+    /// <param name="most">The maximum number of rows to process.</param>
+    /// <param name="rows">The number of rows processed.</param>
     /// <returns>Whether there were any to be moved.</returns>
     private bool TrySettle(bool keepsLast, long room, long most, out int rows)
     {
         rows = 0;
-        // Whoever lets a lock go and takes it again is quicker than who waits for it.
+        // The lock is unfair: by reacquiring it at once, this thread would starve a waiting entry.
         SpinWait.SpinUntil(() => !_isAwaited, _courtesy);
         lock (_changing)
         {
@@ -156,7 +158,9 @@ public sealed partial class RowStore
         return database.HasSnapshotBefore(Math.Min(earlier, _renewedAt));
     }
 
-    /// <summary>Renews the view once the count index has left its own, which would look like a long reader's.</summary>
+    /// <summary>
+    /// Renews the view after the count index has released its own, which would be mistaken for a long reader's.
+    /// </summary>
     /// <returns>The last write that the new view is certain to have.</returns>
     private ulong RenewBesideIndex(Database database)
     {
@@ -168,7 +172,9 @@ public sealed partial class RowStore
         }
     }
 
-    /// <summary>Takes a new view in place of the newest: nothing that was removed since is held back by that one.</summary>
+    /// <summary>
+    /// Replaces the newest view with a fresh snapshot, so that it no longer holds back data that was removed since.
+    /// </summary>
     private void Renew()
     {
         lock (_picturing)

@@ -5,22 +5,23 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The replicated rows in one folder, by RocksDB without a log of its own: after a crash it stands at the end of
-/// some entry, at least at what was <see cref="Persisted"/>, and the Raft log replays the rest.
+/// The state machine's store: the replicated rows in one RocksDB folder. RocksDB's write-ahead log is off. After a
+/// crash the store is at the end of some entry, no earlier than <see cref="Persisted"/>, and the Raft log replays the
+/// rest.
 /// </summary>
 public sealed partial class RowStore : IStateMachine
 {
     private readonly RowStoreOptions _options;
-    // Held by what makes files in the folder in use: none may appear in one that is no longer.
+    // Held while files are created in the current folder, so that none appears in a folder that has been replaced.
     private readonly Lock _writingFiles = new();
-    // Held from a write to the view of it: one taken in between would tell the wrong position.
+    // Held from a write until its view is published. A view taken in between would report the wrong position.
     private readonly Lock _picturing = new();
-    // Held while an entry is applied, and for each step in which rows that were removed together are moved.
+    // Held while an entry is applied, and for each step that moves cleared rows.
     private readonly Lock _changing = new();
     private Generation _generation;
     private ReadView _view;
 
-    // An entry waits for its turn.
+    // True while an entry waits for the lock.
     private volatile bool _isAwaited;
     private volatile StorageException? _broken;
     private long _definitions;
@@ -42,8 +43,8 @@ public sealed partial class RowStore : IStateMachine
     public AppliedPosition Applied => Volatile.Read(ref _view).Position;
 
     /// <inheritdoc/>
-    /// <remarks>Read from disk, so it moves on when RocksDB writes out by itself too.</remarks>
-    /// <exception cref="StorageException">The store's disk failed, if only behind the scenes.</exception>
+    /// <remarks>It is read from disk, so it also advances when RocksDB flushes by itself.</remarks>
+    /// <exception cref="StorageException">The store's disk failed, possibly in the background.</exception>
     public AppliedPosition Persisted => OnDatabase(static database =>
     {
         database.ThrowOnBackgroundErrors();
@@ -73,9 +74,9 @@ public sealed partial class RowStore : IStateMachine
     /// <summary>Loads RocksDB's library on another thread, which spares the first <see cref="Open"/> some milliseconds.</summary>
     public static Task LoadAheadAsync() => Task.Run(RocksLibrary.Load);
 
-    /// <summary>Opens the store in a folder, or makes a new one there.</summary>
-    /// <param name="folder">The folder, made when it is missing.</param>
-    /// <param name="options">Its share of the machine.</param>
+    /// <summary>Opens the store in a folder, or creates it.</summary>
+    /// <param name="folder">The folder, which is created if it is missing.</param>
+    /// <param name="options">The resources that it may use.</param>
     /// <exception cref="StorageException">The folder can't be used, or a newer version of this code wrote it.</exception>
     public static RowStore Open(string folder, RowStoreOptions? options = null)
     {
@@ -83,7 +84,9 @@ public sealed partial class RowStore : IStateMachine
         return new RowStore(Generation.Open(Path.GetFullPath(folder), options, OpenMode.OrMake), options);
     }
 
-    /// <summary>Tells where a copy made by <see cref="Checkpoint"/> stands. The folder is only read.</summary>
+    /// <summary>
+    /// Reads the applied position of a copy made by <see cref="Checkpoint"/>. The folder is only read.
+    /// </summary>
     /// <param name="folder">The copy, which no store has open for use.</param>
     /// <exception cref="StorageException">
     /// It is damaged (<see cref="StorageFault.Corrupt"/>) as far as that shows without reading all rows, can't be read,
@@ -92,17 +95,19 @@ public sealed partial class RowStore : IStateMachine
     public static AppliedPosition PositionOf(string folder) => StoreCheckpoint.PositionOf(Path.GetFullPath(folder));
 
     /// <summary>
-    /// Reads all of a copy made by <see cref="Checkpoint"/>: damage of any block shows, which <see cref="PositionOf"/> mostly
-    /// does not meet. The folder is only read; it takes as long as reading its files.
+    /// Reads every block of a copy made by <see cref="Checkpoint"/>, and so detects damage that
+    /// <see cref="PositionOf"/> would usually miss. The folder is only read.
     /// </summary>
     /// <param name="folder">The copy, which no store has open for use.</param>
-    /// <returns>Where it stands.</returns>
+    /// <returns>Its applied position.</returns>
     /// <exception cref="StorageException">
     /// It is damaged (<see cref="StorageFault.Corrupt"/>), can't be read, or a newer version of this code made it.
     /// </exception>
     public static AppliedPosition Verify(string folder) => StoreCheckpoint.Verify(Path.GetFullPath(folder));
 
-    /// <summary>Tells the oldest revision that can be read of a copy made by <see cref="Checkpoint"/>. The folder is only read.</summary>
+    /// <summary>
+    /// Reads the oldest readable revision of a copy made by <see cref="Checkpoint"/>. The folder is only read.
+    /// </summary>
     /// <param name="folder">The copy, which no store has open for use.</param>
     /// <exception cref="StorageException">As <see cref="PositionOf"/>.</exception>
     public static long OldestRevisionOf(string folder) => StoreCheckpoint.FloorOf(Path.GetFullPath(folder));
@@ -181,7 +186,7 @@ public sealed partial class RowStore : IStateMachine
                 return new RowReader(view);
             }
 
-            // It was replaced between the two lines above: the newer one is there.
+            // The view was replaced after it was read above. Retry with the newer one.
             ObjectDisposedException.ThrowIf(_disposed, this);
         }
     }
@@ -225,7 +230,7 @@ public sealed partial class RowStore : IStateMachine
     /// <inheritdoc/>
     /// <remarks>The copy's files are hard links where the file system allows it, and so cost next to nothing at first.</remarks>
     /// <exception cref="StorageException">
-    /// It could not be made; nothing is left of it. The store itself goes on, unless writing out what was in memory failed.
+    /// The copy failed; nothing of it is left. The store stays usable, unless the flush failed.
     /// </exception>
     public AppliedPosition Checkpoint(string folder)
     {
@@ -265,7 +270,7 @@ public sealed partial class RowStore : IStateMachine
                 Volatile.Write(ref _view, new ReadView(next.Database, next.Start, next.Floor, next.Cleared));
             }
 
-            // What it would still merge, nobody would read.
+            // The old store's compactions are no longer useful.
             old.Database.StopBackgroundWork();
         }
 
@@ -278,13 +283,11 @@ public sealed partial class RowStore : IStateMachine
         DefinitionsChanged?.Invoke();
     }
 
-    /// <summary>
-    /// Brings everything to disk and closes the store; readers still open keep its files until they are disposed.
-    /// </summary>
+    /// <summary>Flushes and closes the store. Open readers keep its files open until they are disposed.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Dispose() => Close(flush: _broken is null);
 
-    /// <summary>Closes the store as a kill leaves it: what was not written out is gone.</summary>
+    /// <summary>Closes the store without flushing, as if the process were killed.</summary>
     internal void Abandon() => Close(flush: false);
 
     private void Close(bool flush)
@@ -313,7 +316,9 @@ public sealed partial class RowStore : IStateMachine
         }
     }
 
-    /// <summary>Does something with the folder in use, again if another came into use meanwhile and this one failed.</summary>
+    /// <summary>
+    /// Runs an action on the current database. Retries if the action failed after the database was replaced.
+    /// </summary>
     private T OnDatabase<T>(Func<Database, T> act)
     {
         while (true)
@@ -358,9 +363,9 @@ public sealed partial class RowStore : IStateMachine
 
         foreach (var (id, created, ttlMs, leftMs) in events)
         {
-            if (leftMs is { } left)
+            if (leftMs is { } remainingMs)
             {
-                listener.Renewed(id, created, ttlMs, left);
+                listener.Renewed(id, created, ttlMs, remainingMs);
             }
             else if (ttlMs > 0)
             {

@@ -6,39 +6,41 @@ public sealed record RowStoreOptions
     private const long Mebibyte = 1 << 20;
 
     /// <summary>
-    /// The most bytes of row data kept in memory for reads. The default is an eighth of the memory that the process may
-    /// use, and at most 256 MiB.
+    /// The maximum bytes of row data cached for reads. The default is an eighth of the memory that the process may use,
+    /// and at most 256 MiB.
     /// </summary>
     public long BlockCacheBytes { get; init; } = MemoryPlan.OfProcess.RowCache;
 
     /// <summary>
-    /// The most bytes of changes that one entry holds in memory, and the most bytes of its values and answers; 16 MiB
-    /// by default. An entry that needs more goes through files.
+    /// The memory limit for one entry's changes, and separately for its values and responses; 16 MiB by default. An
+    /// entry that needs more spills to files.
     /// </summary>
     public long EntryBytes { get; init; } = 16 * Mebibyte;
 
     /// <summary>
-    /// The bytes of changes gathered in memory before they are written out; 16 MiB by default. What was not written out when
-    /// the process ended is applied from the log again: the more, the longer a start takes.
+    /// The bytes of changes that are buffered in memory before a flush; 16 MiB by default. Unflushed changes are
+    /// replayed from the log after a crash, so a larger buffer makes that start slower.
     /// </summary>
     public long WriteBufferBytes { get; init; } = 16 * Mebibyte;
 
-    /// <summary>The most background threads that write out and compact; 2 by default.</summary>
+    /// <summary>The maximum number of background threads for flushes and compactions; 2 by default.</summary>
     public int BackgroundJobs { get; init; } = 2;
 
-    /// <summary>The most files held open; -1, the default, for all of them, which is fastest.</summary>
+    /// <summary>The maximum number of open files. The default, -1, keeps all open, which is fastest.</summary>
     public int MaximumOpenFiles { get; init; } = -1;
 
-    /// <summary>So many changes make a run of the count index. A count reads up to twice as many.</summary>
+    /// <summary>The number of changes in a new run of the count index. A count reads up to twice as many.</summary>
     internal int CountRunChanges { get; init; } = 2048;
 
     /// <summary>The length of a block of the count index. A count reads two of each run.</summary>
     internal int CountBlockBytes { get; init; } = 2048;
 
-    /// <summary>After so many later rows, a walk at an old revision asks the count index for its next key.</summary>
+    /// <summary>
+    /// After skipping this many newer rows, a scan at an old revision gets its next key from the count index.
+    /// </summary>
     internal int StepsBeforeSkip { get; init; } = 128;
 
-    /// <summary>False when a test decides at which moments the count index follows.</summary>
+    /// <summary>False when a test controls when the count index is updated.</summary>
     internal bool IndexesInBackground { get; init; } = true;
 
     /// <summary>Called after each step of an entry's journal, so that tests can interrupt it.</summary>

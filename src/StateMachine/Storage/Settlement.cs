@@ -3,13 +3,13 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Moves rows that were removed together from <see cref="Family.Rows"/> into history, a few at a time: afterwards all is as if each had been
-/// removed by itself. Nothing that anybody reads changes by it, so that each node does it when it likes; and a crash in the middle leaves
-/// the rest to be moved.
+/// Moves the rows of cleared ranges from <see cref="Family.Rows"/> into the history, in small steps. Afterwards the
+/// store looks as if each row had been deleted individually. Readers see no difference, so each node does this at its
+/// own pace, and resumes after a crash.
 /// </summary>
 internal sealed class Settlement(Database database, RemovedKeys removed)
 {
-    /// <summary>So much is moved in a step, at most: entries wait for no longer than that takes.</summary>
+    /// <summary>The maximum rows of one step, which bounds how long entries wait.</summary>
     private const int MostRows = 256;
 
     private const int MostBytes = 1 << 20;
@@ -17,11 +17,13 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
 
     /// <summary>Moves some of the oldest range's rows.</summary>
-    /// <param name="ranges">All that are left; at least one.</param>
-    /// <param name="withVersions">Whether the rows' last versions can still be read; otherwise only that they were removed is kept.</param>
-    /// <param name="most">How many it may go through.</param>
-    /// <param name="rows">How many it went through.</param>
-    /// <returns>What is left then.</returns>
+    /// <param name="ranges">The remaining cleared ranges; at least one.</param>
+    /// <param name="withVersions">
+    /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
+    /// </param>
+    /// <param name="most">The maximum number of rows to process.</param>
+    /// <param name="rows">The number of rows processed.</param>
+    /// <returns>The ranges that remain.</returns>
     public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long most, out int rows)
     {
         var range = ranges.Oldest!;

@@ -3,21 +3,23 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Tells RocksDB how much room there is, so that it rewrites files only when the result fits: a rewrite keeps what it replaces
-/// until it is done, and one that meets a full disk ends the store. What does not fit is put off.
+/// Tells RocksDB how much disk space it may use, so that it postpones a rewrite whose result would not fit. A rewrite
+/// keeps its input files until it is done, and one that hits a full disk is fatal to the store.
 /// </summary>
 /// <remarks>
-/// RocksDB's SST file manager decides whether a rewrite begins. On a tight disk, writes then wait for its end, since
-/// they would take the room that it counts on.
+/// RocksDB's SST file manager decides whether a rewrite starts. On a tight disk, writes then wait for its end, because
+/// they would use the space that it needs.
 /// </remarks>
 internal sealed class SpaceLimit
 {
     private const ulong FarAway = 1UL << 50;
 
-    /// <summary>So much may be written beside a rewrite on a tight disk, so that short writes go on.</summary>
+    /// <summary>
+    /// On a tight disk, this many bytes may be written during a rewrite, so that short writes continue.
+    /// </summary>
     private const long BesideRewrite = 1 << 20;
 
-    /// <summary>RocksDB does not say when a rewrite of its own ends.</summary>
+    /// <summary>Polling is needed because RocksDB does not signal the end of an automatic rewrite.</summary>
     private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(10);
 
     private readonly nint _manager;
@@ -31,7 +33,7 @@ internal sealed class SpaceLimit
     private volatile bool _isTight;
     private volatile bool _isGivingBack;
 
-    /// <summary>Makes one for a store that is about to be opened.</summary>
+    /// <summary>Creates the limit for a store that is about to be opened.</summary>
     /// <param name="folder">The store's folder.</param>
     public SpaceLimit(string folder)
     {
@@ -41,15 +43,15 @@ internal sealed class SpaceLimit
         _freeAtStart = FreeIn(folder);
         if (IsSmallAtStart)
         {
-            // RocksDB begins the rewrites that were put off as soon as it opens, before anybody tells the room.
+            // RocksDB starts postponed rewrites as soon as it opens, before the available space has been set.
             Allow(0);
         }
     }
 
-    /// <summary>Has the options of a store name it.</summary>
+    /// <summary>Attaches the file manager to a store's options.</summary>
     public void Join(nint options) => RocksApi.rocksdb_options_set_sst_file_manager(options, _manager);
 
-    /// <summary>How long all files of rows are together.</summary>
+    /// <summary>The total size of the store's SST files.</summary>
     public long Files => (long)RocksApi.rocksdb_sst_file_manager_get_total_size(_manager);
 
     /// <summary>How many bytes rewrites need at most.</summary>
@@ -59,7 +61,7 @@ internal sealed class SpaceLimit
 
     private bool IsRewriting => _isGivingBack || SumOf("rocksdb.num-running-compaction-sorted-runs") > 0;
 
-    /// <summary>The free bytes of a folder's disk; the greatest number when it does not say.</summary>
+    /// <summary>The free bytes of a folder's disk; the maximum value if unknown.</summary>
     public static long FreeIn(string folder)
     {
         try
@@ -72,7 +74,7 @@ internal sealed class SpaceLimit
         }
     }
 
-    /// <summary>The store is open for writing.</summary>
+    /// <summary>Called when the store has been opened for writing.</summary>
     public void Opened(RocksFolder rocks)
     {
         _rocks = rocks;
@@ -83,7 +85,7 @@ internal sealed class SpaceLimit
         }
     }
 
-    /// <summary>Says how many bytes rewrites may take of what the disk has left now.</summary>
+    /// <summary>Sets how much of the currently free space rewrites may use.</summary>
     public void Set(long room)
     {
         lock (_setting)
@@ -97,7 +99,7 @@ internal sealed class SpaceLimit
         }
     }
 
-    /// <summary>Waits, if these bytes could take the room of a rewrite that is under way.</summary>
+    /// <summary>Waits if writing these bytes could use the space that a running rewrite needs.</summary>
     public void BeforeWrite(long bytes)
     {
         if (!_isTight || bytes == 0 || Interlocked.Add(ref _unchecked, bytes) < BesideRewrite)
@@ -117,8 +119,8 @@ internal sealed class SpaceLimit
     }
 
     /// <summary>
-    /// Runs rewrites whose room the caller measures. RocksDB goes by the length of what is replaced, which is no
-    /// measure where much was removed. They must write nothing to the store.
+    /// Runs rewrites without the limit, for a caller that measures their space itself. RocksDB estimates by the size of
+    /// the input, which is far too high when much was removed. The callback must not write to the store.
     /// </summary>
     public T GiveBack<T>(Func<T> rewrite)
     {
@@ -128,7 +130,7 @@ internal sealed class SpaceLimit
             (_isGivingBack, isAlone) = (true, _isTight);
             if (isAlone)
             {
-                // Without a limit, the rewrites that were put off would begin.
+                // Otherwise lifting the limit would start the postponed rewrites.
                 _rocks!.SetOption("disable_auto_compactions", "true");
             }
 
@@ -154,18 +156,18 @@ internal sealed class SpaceLimit
         }
     }
 
-    /// <summary>Lets it go; the store that was opened with it keeps it as long as it needs it.</summary>
+    /// <summary>Releases the file manager. A store that was opened with it keeps its own reference.</summary>
     public void Release() => RocksApi.rocksdb_sst_file_manager_destroy(_manager);
 
     /// <summary>
-    /// RocksDB holds writes and flushes back until the newest files are rewritten. While that is put off, it would hold
-    /// back for ever the very writes that make room.
+    /// Turns RocksDB's write stalls on or off. It stalls writes and flushes until level 0 is rewritten. While that
+    /// rewrite is postponed, it would block forever the very writes that free space.
     /// </summary>
     private void StallWrites(bool stalls)
     {
         if (stalls != _stallsWrites && _rocks is not null)
         {
-            // RocksDB's defaults, or as good as never.
+            // RocksDB's defaults, or practically never.
             _stallsWrites = stalls;
             _rocks.SetOption("level0_stop_writes_trigger", stalls ? "36" : "1000000");
             _rocks.SetOption("level0_slowdown_writes_trigger", stalls ? "20" : "1000000");
@@ -184,9 +186,9 @@ internal sealed class SpaceLimit
     }
 
     /// <remarks>
-    /// RocksDB begins a rewrite when its files, the inputs of all rewrites and the buffer are within the most that it may take;
-    /// and gives up one that is under way, as if the disk had failed, when files and inputs alone are not. So both are set far
-    /// away, such that the first is the inputs being within the room, and the second never comes.
+    /// RocksDB starts a rewrite if files + inputs of all rewrites + buffer is within the maximum. It aborts a running
+    /// one, as if the disk had failed, if files + inputs exceeds the maximum. So a huge offset is added to both buffer
+    /// and maximum: the first test then means that the inputs fit the available space, and the second never triggers.
     /// </remarks>
     private void Allow(long room)
     {

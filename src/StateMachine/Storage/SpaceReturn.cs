@@ -1,19 +1,22 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Gives back what removed keys still take: RocksDB marks a key as removed in a newer file, and takes it from the older one
-/// when it gets round to rewriting it, which may be never when nothing is written any more.
+/// Reclaims the disk space of removed keys by rewriting files. RocksDB only writes a deletion marker to a newer file,
+/// and drops the old data at a later compaction, which may never come on an idle store.
 /// </summary>
 /// <remarks>
-/// A rewrite needs room for its result before the files that it replaces go, and one that meets a full disk ends the store. So what
-/// stays is measured before, and the families are taken in the order of that: each makes room for the next.
+/// A rewrite needs space for its result before its input is deleted, and one that hits a full disk is fatal to the
+/// store. So the live data is measured first, and the families are rewritten smallest first, each freeing space for the
+/// next.
 /// </remarks>
 internal static class SpaceReturn
 {
-    /// <summary>So much is rewritten at once at most, as RocksDB is tuned; of a smaller store all.</summary>
+    /// <summary>
+    /// The maximum that RocksDB, as tuned here, rewrites at once. A smaller store can be rewritten all at once.
+    /// </summary>
     public const long MostAtOnce = 512L << 20;
 
-    /// <summary>What a later step of a long rewrite may take: the files at its borders come on top.</summary>
+    /// <summary>The space that a later step of a long rewrite may need, including the files at its borders.</summary>
     private const long LongestStep = MostAtOnce + (128L << 20);
 
     /// <summary>What must stay free beside a rewrite's result.</summary>
@@ -23,25 +26,27 @@ internal static class SpaceReturn
     public const int EntryBytes = 24;
 
     /// <summary>
-    /// From this share of removals on, one in so many, files are worth rewriting when there is room enough.
+    /// Unless the disk is low, files are rewritten only if at least one in this many entries is a removal.
     /// </summary>
     private const int WorthwhileShare = 4;
 
-    /// <summary>So long must files be for what was removed to be written out for their sake.</summary>
+    /// <summary>The minimum size of a family's files that justifies flushing its removals.</summary>
     private const long WorthWritingOut = 16L << 20;
 
     private static readonly Family[] _families =
         [Family.Changes, Family.Former, Family.History, Family.Rows, Family.Keys, Family.Meta, Family.LeaseRows];
 
-    /// <summary>Whether much of what is in files was removed in memory alone, where a rewrite does not see it.</summary>
+    /// <summary>
+    /// Whether the memtables have many removals of data in files. A rewrite sees those only after a flush.
+    /// </summary>
     public static bool HidesMuch(Database database) => Array.Exists(
         _families, family => database.FilesAndMemoryOf(family) is { Bytes: >= WorthWritingOut } all && IsWorthwhile(all, all: false));
 
     /// <summary>Rewrites families.</summary>
-    /// <param name="database">The store; what was removed in memory alone does not count.</param>
-    /// <param name="removed">By which of its writes it was removed, at the latest.</param>
-    /// <param name="free">How many bytes the disk has left, now.</param>
-    /// <param name="all">Whether to rewrite whatever holds a removal, rather than what holds many.</param>
+    /// <param name="database">The store. Removals that are not yet flushed do not count.</param>
+    /// <param name="removed">A sequence number at or after the last removal.</param>
+    /// <param name="free">Returns the current free disk space.</param>
+    /// <param name="all">Whether to rewrite every family with any removal, rather than only those with many.</param>
     /// <param name="stop">Cancelled to end between two families.</param>
     /// <returns>Whether all of it was done; otherwise it is worth another try later.</returns>
     public static bool Run(Database database, ulong removed, Func<long> free, bool all, CancellationToken stop)
@@ -65,8 +70,9 @@ internal static class SpaceReturn
                 return false;
             }
 
-            // Looked at again: the one before may have taken a while. The result keeps rows that a reader's view still shows.
-            // A family that does not fit as a whole goes in steps, each of which gives its old files back.
+            // Check again, because the previous rewrite may have taken a while. Skip the family while an old view would
+            // keep the removed rows. A family that does not fit at once is rewritten in steps, each of which frees its
+            // old files.
             var room = free() - Margin;
             var inSteps = room < need;
             if ((inSteps && room < Math.Max(LongestStep, database.BytesOfFirstStep(family)))
@@ -82,14 +88,16 @@ internal static class SpaceReturn
         return isWhole;
     }
 
-    /// <summary>About how long the removals are, which a rewrite carries down to the lowest level.</summary>
+    /// <summary>
+    /// The approximate size of the deletion markers, which a rewrite carries down to the lowest level.
+    /// </summary>
     public static long RemovalBytes(in FamilyFiles files) =>
         files.Removals * (EntryBytes + (files.KeyBytes / Math.Max(1, files.Entries)));
 
     private static bool IsWorthwhile(in FamilyFiles files, bool all) =>
         files.Removals > 0 && (all || files.Removals >= files.Entries / WorthwhileShare);
 
-    /// <returns>Whether RocksDB did it.</returns>
+    /// <returns>Whether RocksDB dropped any removals.</returns>
     private static bool TryRewrite(Database database, Family family, bool sparesLowest)
     {
         var before = database.FilesOf(family);
@@ -97,7 +105,10 @@ internal static class SpaceReturn
         return database.FilesOf(family).Removals < before.Removals;
     }
 
-    /// <summary>How long the result of a rewrite is at most: all that is there, read; and on the way down to the lowest level the removals too.</summary>
+    /// <summary>
+    /// An upper bound for the space that a rewrite needs: the live data, measured by a scan, plus the deletion markers
+    /// on their way to the lowest level.
+    /// </summary>
     /// <param name="database">The store.</param>
     /// <param name="family">The family.</param>
     /// <param name="most">Where to stop adding up.</param>

@@ -3,14 +3,14 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Bytes that lie in a file, and take memory only while somebody looks at them.</summary>
+/// <summary>Bytes that are stored in a file, and loaded into memory only while they are in use.</summary>
 internal sealed class SpilledBytes : MemoryManager<byte>
 {
     private readonly StoreFile _file;
     private readonly long _offset;
     private readonly int _length;
 
-    // A span keeps the array alive. Without one, the garbage collector takes it.
+    // A span keeps the array alive. Without one, the garbage collector frees it.
     private WeakReference<byte[]>? _loaded;
 
     private SpilledBytes(StoreFile file, int length) => (_file, _offset, _length) = (file, file.Length, length);

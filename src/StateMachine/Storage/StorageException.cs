@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>What kind of failure a store met.</summary>
+/// <summary>The kinds of storage failures.</summary>
 public enum StorageFault
 {
     /// <summary>The disk or the file system failed.</summary>
@@ -23,8 +23,8 @@ public enum StorageFault
 }
 
 /// <summary>
-/// A store can't go on. Nothing is tried again: what reached the disk is unknown, and the process must stop and start
-/// from what is there.
+/// A fatal failure of a store. Nothing is retried: it is unknown what reached the disk, so the process must stop and
+/// restart from what is there.
 /// </summary>
 public sealed class StorageException : Exception
 {

@@ -2,13 +2,16 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Tells from RocksDB's message what kind of failure it is.</summary>
+/// <summary>Classifies RocksDB's errors by their messages.</summary>
 internal static class StorageFailure
 {
     public static StorageException From(string folder, RocksException failure) =>
         new(folder, FaultOf(failure.Message), failure.Message.ReplaceLineEndings(" "), failure);
 
-    /// <summary>A file that is missing when a store is opened is damage: its other files name it.</summary>
+    /// <summary>
+    /// Classifies an error on opening. A missing file counts as corruption, because the store's other files refer to
+    /// it.
+    /// </summary>
     public static StorageException FromOpening(string folder, RocksException failure)
     {
         var told = From(folder, failure);
@@ -17,7 +20,7 @@ internal static class StorageFailure
             : told;
     }
 
-    /// <summary>The failure of a file of our own in the store's folder.</summary>
+    /// <summary>Classifies an error of a file in the store's folder that RocksDB does not manage.</summary>
     public static StorageException FromFile(string folder, Exception failure) =>
         new(folder, FaultOf(failure.Message), failure.Message, failure);
 

@@ -1,16 +1,18 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Copies of a store: whole folders that stand at some entry's end.</summary>
+/// <summary>
+/// Creates and inspects checkpoints: complete copies of a store's folder, as of the end of some entry.
+/// </summary>
 internal static class StoreCheckpoint
 {
-    // A copy that is only looked at needs next to no memory.
+    // A copy that is only inspected needs very little memory.
     private static readonly RowStoreOptions Glance = new() { BlockCacheBytes = 1 << 20, WriteBufferBytes = 1 << 20 };
 
-    /// <summary>Makes one, or leaves nothing behind.</summary>
+    /// <summary>Creates a checkpoint. On failure it leaves nothing behind.</summary>
     /// <param name="database">The store, which the caller keeps open meanwhile.</param>
-    /// <param name="folder">The copy's full path; nothing is there, and its parent is a folder.</param>
-    /// <returns>The position the copy stands at.</returns>
-    /// <exception cref="StorageException">It was not made.</exception>
+    /// <param name="folder">The copy's full path. It must not exist, and its parent must.</param>
+    /// <returns>The copy's applied position.</returns>
+    /// <exception cref="StorageException">The copy was not created.</exception>
     public static AppliedPosition Make(Database database, string folder)
     {
         if (Path.Exists(folder))
@@ -39,12 +41,12 @@ internal static class StoreCheckpoint
         }
     }
 
-    /// <summary>Reads where a copy stands, without a trace in it.</summary>
+    /// <summary>Reads a copy's applied position, without modifying the copy.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static AppliedPosition PositionOf(string folder) => Look(folder, StoreFormat.ReadPosition);
 
-    /// <summary>Reads all of a copy, without a trace in it, and compares every block with its checksum.</summary>
-    /// <returns>Where it stands.</returns>
+    /// <summary>Verifies the checksum of every block of a copy, without modifying it.</summary>
+    /// <returns>Its applied position.</returns>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static AppliedPosition Verify(string folder) => Look(folder, static database =>
     {
@@ -52,18 +54,18 @@ internal static class StoreCheckpoint
         return StoreFormat.ReadPosition(database);
     });
 
-    /// <summary>Reads the oldest revision that a copy has, without a trace in it.</summary>
+    /// <summary>Reads a copy's oldest revision, without modifying the copy.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static long FloorOf(string folder) => Look(folder, StoreFormat.ReadFloor);
 
-    /// <summary>Opens a copy so that it is only read.</summary>
+    /// <summary>Opens a copy read-only.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static Database OpenToLook(string folder)
     {
         if (EntryJournal.IsIn(folder))
         {
-            // No copy has a journal. The folder of a node that crashed may, and stands at an entry's end only after
-            // this.
+            // A checkpoint never has a journal, but the folder of a crashed node may. Opening it for writing finishes
+            // that entry.
             Generation.Open(folder, Glance, OpenMode.Existing).Dispose();
         }
 
@@ -107,7 +109,7 @@ internal static class StoreCheckpoint
         }
     }
 
-    // What it says goes behind the failure's message.
+    // Returns a text to append to the failure's message, or null on success.
     private static string? TryRemove(string folder)
     {
         try

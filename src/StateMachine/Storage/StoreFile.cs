@@ -3,7 +3,9 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>A file of our own in a store's folder. One thread appends, and any thread reads.</summary>
+/// <summary>
+/// A file in a store's folder that RocksDB does not manage. One thread appends, and any thread reads.
+/// </summary>
 /// <remarks>Its calls fail with a <see cref="StorageException"/>, as RocksDB's do.</remarks>
 internal sealed class StoreFile : IDisposable
 {
@@ -11,7 +13,7 @@ internal sealed class StoreFile : IDisposable
     private readonly string _path;
     private readonly SafeFileHandle _handle;
 
-    /// <summary>Opens or makes it.</summary>
+    /// <summary>Opens or creates the file.</summary>
     public StoreFile(string folder, string name, FileMode mode)
     {
         (_folder, _path) = (folder, Path.Combine(folder, name));
@@ -61,10 +63,10 @@ internal sealed class StoreFile : IDisposable
         }
     }
 
-    /// <summary>Waits until the disk has all of it.</summary>
+    /// <summary>Syncs the file to disk.</summary>
     public void Sync() => Do(() => FileSync.Sync(_handle, _path));
 
-    /// <summary>Removes its name. An open file stays readable.</summary>
+    /// <summary>Unlinks the file. It stays readable while it is open.</summary>
     public void Delete() => Do(() => File.Delete(_path));
 
     public void Dispose() => _handle.Dispose();

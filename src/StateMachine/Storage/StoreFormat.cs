@@ -2,22 +2,24 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The format of a whole store, written when it is made and checked whenever it is opened.</summary>
+/// <summary>
+/// The format number of a whole store, which is written at its creation and checked whenever it is opened.
+/// </summary>
 internal static class StoreFormat
 {
     /// <summary>
-    /// The newest. A store takes a format only when it needs it, so an older version opens it until then.
+    /// The newest format. A store moves to a format only when it needs it, so older versions can open it until then.
     /// </summary>
     public const byte Current = WithProgress;
 
-    /// <summary>That of a store since its first entry of format 4.</summary>
+    /// <summary>The format of a store that has applied an entry of format 4.</summary>
     public const byte WithFormer = 3;
 
-    /// <summary>That of a store since its first subscription.</summary>
+    /// <summary>The format of a store that has had a subscription.</summary>
     public const byte WithProgress = 4;
 
     /// <summary>
-    /// Stands for the format while an entry is partly written. Versions that know no journal refuse it.
+    /// Replaces the format while an entry is partly written, so that versions which know no journal reject the store.
     /// </summary>
     public const byte Unfinished = byte.MaxValue;
 
@@ -26,10 +28,10 @@ internal static class StoreFormat
     /// <summary>The families that a store of format 1 does not have.</summary>
     public static readonly Family[] FamiliesSince2 = [Family.LeaseRows, Family.Keys];
 
-    // A store of format 1 has no leases and no idempotency keys: it becomes one of this format with their families empty.
+    // A store of format 1 has no leases and no idempotency keys. Upgrading it adds their empty families.
     private const byte WithoutLeases = 1;
 
-    /// <summary>Refuses a folder of a newer format, and gives an empty one its beginning.</summary>
+    /// <summary>Checks and upgrades the format of an existing store, or initializes an empty one.</summary>
     public static void CheckOrMake(Database database)
     {
         if (Read(database) is { } format)
@@ -50,11 +52,11 @@ internal static class StoreFormat
         database.Flush();
     }
 
-    /// <summary>Refuses a folder of a newer format, or of none.</summary>
+    /// <summary>Returns the store's format. Throws if it is missing or too new.</summary>
     public static byte Check(Database database) => Read(database)
         ?? throw new StorageException(database.Folder, StorageFault.Corrupt, "it holds no format: no store was made in it");
 
-    /// <summary>Refuses a folder of a newer format, or of none, and brings one of an older format up to this one.</summary>
+    /// <summary>Checks the format as <see cref="Check"/> does, and upgrades a store of format 1.</summary>
     public static void CheckAndUpgrade(Database database) => Upgrade(database, Check(database));
 
     /// <summary>The format of an open store.</summary>
@@ -79,7 +81,7 @@ internal static class StoreFormat
         return Read(database.Folder, record.Bytes) > WithoutClearings;
     }
 
-    /// <summary>Where a store of a known format stands.</summary>
+    /// <summary>Reads the applied position of a store of a known format.</summary>
     public static AppliedPosition ReadPosition(Database database)
     {
         using var applied = database.Get(Family.Meta, MetaRecords.AppliedKey);
@@ -93,7 +95,7 @@ internal static class StoreFormat
         return Read(database, floor, MetaRecords.ReadFloor);
     }
 
-    /// <summary>How many outcomes a store of this format keeps, and how long their records are together.</summary>
+    /// <summary>Reads the number of stored outcomes, and the total length of their records.</summary>
     public static (long Count, long Bytes) ReadKeys(Database database)
     {
         using var keys = database.Get(Family.Meta, MetaRecords.KeysKey);
@@ -118,7 +120,7 @@ internal static class StoreFormat
         }
     }
 
-    /// <summary>The refusal of a folder in which families are missing that its format has.</summary>
+    /// <summary>The error for a store that lacks families which its format requires.</summary>
     public static StorageException Lacks(string folder, IEnumerable<Family> families) => new(
         folder,
         StorageFault.Corrupt,

@@ -3,8 +3,8 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>What a store holds, all of it read.</summary>
-/// <param name="Position">Where it stands.</param>
+/// <summary>A summary of a store's content, produced by reading and checking every record.</summary>
+/// <param name="Position">The applied position.</param>
 /// <param name="OldestRevision">The oldest revision that can be read.</param>
 /// <param name="Tables">How many rows each table has now, in the order of the tables' lengths and names; those without rows are left out.</param>
 /// <param name="Versions">How many superseded versions and removals its history keeps.</param>
@@ -62,7 +62,7 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
 
     private delegate void Visit(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
 
-    // RocksDB checks the checksum of each block that it reads.
+    // RocksDB verifies the checksum of each block that it reads.
     private static void Walk(Database database, Family family, Visit visit, CancellationToken stop)
     {
         using var cursor = new Cursor(database, family, snapshot: 0, [], []);

@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Walks the rows of a range as an entry finds them. Two walks in step: the stored rows, and those that the entry changed,
-/// which hide the stored ones.
+/// Iterates over the rows of a range as the current entry sees them. It merges the stored rows with those that the
+/// entry has changed, which hide the stored ones.
 /// </summary>
 internal sealed class StoredWalk : IRowWalk
 {
@@ -17,13 +17,15 @@ internal sealed class StoredWalk : IRowWalk
     private bool _onPending;
     private PendingRow _row;
 
-    /// <summary>Opens a walk.</summary>
+    /// <summary>Opens the iterator.</summary>
     /// <param name="database">The database, which must stay open meanwhile.</param>
-    /// <param name="pending">What the entry changed; it may go on changing what is behind the walk.</param>
-    /// <param name="cleared">What was removed together and is passed over.</param>
+    /// <param name="pending">
+    /// The entry's changes. The entry may continue to change rows that the iterator has passed.
+    /// </param>
+    /// <param name="cleared">The cleared ranges, whose rows are skipped.</param>
     /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
-    /// <param name="end">The first key that is not meant; empty for no bound.</param>
+    /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="descending">From the last key to the first.</param>
     public StoredWalk(
         Database database,
@@ -135,7 +137,10 @@ internal sealed class StoredWalk : IRowWalk
 
     private bool MoveStored() => _descending ? _cursor!.Previous() : _cursor!.Next();
 
-    /// <summary>Below 0 when the stored row comes first, 0 when the entry changed it.</summary>
+    /// <summary>
+    /// Negative if the stored row comes first, 0 if the entry has changed it, and positive if a changed row comes
+    /// first.
+    /// </summary>
     private int Order()
     {
         if (!_hasStored)

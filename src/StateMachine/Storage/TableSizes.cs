@@ -3,10 +3,10 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// How much each table holds, counted with every change in the same batch: in <see cref="Family.Meta"/> a record
-/// <see cref="MetaRecords.SizePrefix"/> and the table's name, and <see cref="MetaRecords.SizesKey"/> with the revision up to
-/// which they are right. A store of before, or one that an older version has written to since, is counted anew when it is
-/// opened. For one thread.
+/// Tracks the rows and bytes of each table, updated in the same batch as the changes. <see cref="Family.Meta"/> has a
+/// record for each table under <see cref="MetaRecords.SizePrefix"/>, and under <see cref="MetaRecords.SizesKey"/> the
+/// revision up to which they are valid. A store without these records, or that an older version has written to since,
+/// is recounted when it is opened. Not thread-safe.
 /// </summary>
 internal sealed class TableSizes
 {
@@ -21,11 +21,11 @@ internal sealed class TableSizes
         _bySpan = _counts.GetAlternateLookup<ReadOnlySpan<byte>>();
     }
 
-    /// <summary>Reads the counts of a store, or makes them.</summary>
+    /// <summary>Loads the counts of a store, or recounts them.</summary>
     /// <param name="database">The store.</param>
     /// <param name="batch">The batch of the entries to come.</param>
     /// <param name="revision">Its revision.</param>
-    /// <param name="cleared">What was removed together and stands among the rows yet.</param>
+    /// <param name="cleared">The cleared ranges whose rows are still in place.</param>
     public static TableSizes Open(Database database, EntryBatch batch, long revision, ClearedRanges cleared)
     {
         var sizes = new TableSizes(batch);
@@ -41,10 +41,10 @@ internal sealed class TableSizes
         return sizes;
     }
 
-    /// <summary>A table's, with what the entry did so far.</summary>
+    /// <summary>A table's size, including the current entry's changes.</summary>
     public TableSize Of(ReadOnlySpan<byte> table) => _bySpan.TryGetValue(table, out var count) ? count.Now : default;
 
-    /// <summary>Something was written or removed.</summary>
+    /// <summary>Adjusts a table's size after a write or a delete.</summary>
     public void Change(ReadOnlySpan<byte> table, TableSize by)
     {
         if (!_bySpan.TryGetValue(table, out var count))
@@ -83,7 +83,7 @@ internal sealed class TableSizes
         _batch.Put(Family.Meta, MetaRecords.SizesKey, marker);
     }
 
-    /// <summary>The entry was written.</summary>
+    /// <summary>Confirms the entry's changes, after it was written.</summary>
     public void Accept()
     {
         foreach (var count in _changed)
@@ -95,7 +95,7 @@ internal sealed class TableSizes
         _changed.Clear();
     }
 
-    /// <summary>Forgets the entry, if it was not written.</summary>
+    /// <summary>Discards the entry's changes, if it was not written.</summary>
     public void Clear()
     {
         foreach (var count in _changed)
@@ -155,7 +155,7 @@ internal sealed class TableSizes
         }
     }
 
-    /// <summary>What a row counts for.</summary>
+    /// <summary>The size of one row.</summary>
     public static TableSize Of(ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record) =>
         new(1, RowKey.KeyOf(rowKey).Length + RowRecord.Read(record).Value.Length);
 

@@ -1,11 +1,13 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Counts the users of a native resource, its owner being the first. At zero it is over for good.</summary>
+/// <summary>
+/// The reference count of a native resource. It starts at 1, for the owner, and never rises again after reaching 0.
+/// </summary>
 internal struct UserCount()
 {
     private int _users = 1;
 
-    /// <summary>Counts a user in; false when the last one has left.</summary>
+    /// <summary>Adds a reference; false if the count has reached 0.</summary>
     public bool TryEnter()
     {
         var users = Volatile.Read(ref _users);
@@ -23,7 +25,7 @@ internal struct UserCount()
         return false;
     }
 
-    /// <summary>Counts a user out; true for the last one, who frees the resource.</summary>
+    /// <summary>Releases a reference. Returns true for the last one, whose caller frees the resource.</summary>
     public bool Leave()
     {
         var left = Interlocked.Decrement(ref _users);

@@ -3,8 +3,9 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// What the cursors of the current thread have passed so far. The difference of two looks is the cost of the reads
-/// between them, with the keys that no reader sees. It differs between nodes, so applying must never depend on it.
+/// RocksDB's counters of the keys that the current thread's cursors have passed. The difference between two readings is
+/// the cost of the reads in between, including keys that no reader sees. It varies between nodes, so applying an entry
+/// must never depend on it.
 /// </summary>
 public static class WalkedKeys
 {
@@ -13,10 +14,10 @@ public static class WalkedKeys
     private const int KeysSkipped = 10;
     private const int DeletesSkipped = 11;
 
-    /// <summary>The marks of deleted keys, which stay until the store has merged its files.</summary>
+    /// <summary>The deletion markers that were skipped. They exist until RocksDB compacts their files.</summary>
     public static long Tombstones => Read(DeletesSkipped);
 
-    /// <summary>Those, and all rows and their overwritten versions.</summary>
+    /// <summary>The deletion markers, plus all rows and their overwritten versions.</summary>
     public static long All => Read(KeysSkipped) + Tombstones;
 
     private static long Read(int metric)

@@ -1,11 +1,11 @@
 namespace RaftCluster.StateMachine.Subscriptions;
 
-/// <summary>Names an event within one history.</summary>
+/// <summary>The position of an event in a cluster's history.</summary>
 /// <param name="Revision">Its transaction.</param>
 /// <param name="Position">How many changes of the transaction come before it. Each row of a range counts.</param>
 public readonly record struct EventPlace(long Revision, long Position) : IComparable<EventPlace>
 {
-    /// <summary>The place right behind this one.</summary>
+    /// <summary>The position directly after this one.</summary>
     public EventPlace Next => new(Revision, Position + 1);
 
     /// <summary>Whether one comes before the other.</summary>
@@ -20,7 +20,7 @@ public readonly record struct EventPlace(long Revision, long Position) : ICompar
     /// <summary>Whether one does not come before the other.</summary>
     public static bool operator >=(EventPlace left, EventPlace right) => left.CompareTo(right) >= 0;
 
-    /// <summary>The later of two places.</summary>
+    /// <summary>The later of two positions.</summary>
     public static EventPlace Max(EventPlace one, EventPlace other) => one < other ? other : one;
 
     /// <inheritdoc/>

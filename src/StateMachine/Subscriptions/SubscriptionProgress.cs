@@ -3,33 +3,39 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine.Subscriptions;
 
 /// <summary>An unfinished event.</summary>
-/// <param name="Place">Which one.</param>
+/// <param name="Place">The event's position.</param>
 /// <param name="Attempts">How many attempts have failed.</param>
 /// <param name="Due">The time of the next attempt, in milliseconds since 1970 (UTC); 0 for at once.</param>
 /// <param name="Claim">The claim that holds it; 0 for none.</param>
-/// <param name="Returned">The last claim whose worker gave it back; 0 for none.</param>
+/// <param name="Returned">The last claim whose worker returned it; 0 for none.</param>
 /// <param name="IsLetter">Whether it is a dead letter that is replayed. Such an event needs no history.</param>
 public readonly record struct OpenEvent(
     EventPlace Place, int Attempts, long Due, long Claim, long Returned, bool IsLetter);
 
-/// <summary>A lane whose events were passed over, because they wait behind another one. All are unfinished.</summary>
+/// <summary>
+/// A lane (a group of events that are delivered in order) whose events were skipped, because they wait for an earlier
+/// one. All of them are unfinished.
+/// </summary>
 /// <param name="Lane">The number that its events share.</param>
-/// <param name="From">The first place that was passed over.</param>
+/// <param name="From">The position of the first skipped event.</param>
 public readonly record struct ParkedLane(ulong Lane, EventPlace From);
 
-/// <summary>How far a subscription has come. docs/internals/formats/subscriptions.md has its bytes.</summary>
+/// <summary>A subscription's delivery progress. docs/internals/formats/subscriptions.md specifies its bytes.</summary>
 /// <param name="Cluster">The id of the cluster that wrote it. In another cluster the subscription is paused.</param>
-/// <param name="Reached">All events before this place are finished, unless they are open or parked.</param>
+/// <param name="Reached">All events before this position are finished, unless they are open or parked.</param>
 public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
 {
-    /// <summary>Stands for the revision of the definition that the same transaction writes.</summary>
+    /// <summary>A placeholder for the revision of the definition that the same transaction writes.</summary>
     public const long ThisRevision = -1;
 
     private const byte Format = 1;
     private const byte FormatWithParked = 2;
     private const int LongestReason = 4096;
 
-    /// <summary>The progress after a restore that can't tell it. No history has revision 0, so it is lost.</summary>
+    /// <summary>
+    /// The progress after a restore that can't determine it. No history has revision 0, so the subscription counts as
+    /// lost.
+    /// </summary>
     public static SubscriptionProgress Unknown { get; } = new(Cluster: 0, new EventPlace(0, 0));
 
     /// <summary>The revision whose rows are delivered before any change; 0 for none.</summary>
@@ -44,13 +50,17 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
     /// <summary>Since when every attempt has failed, in milliseconds since 1970 (UTC); 0 after a success.</summary>
     public long FailingSince { get; init; }
 
-    /// <summary>The unfinished events before <see cref="Reached"/> in their order, then the replayed letters.</summary>
+    /// <summary>
+    /// The unfinished events before <see cref="Reached"/> in their order, then the replayed dead letters.
+    /// </summary>
     public ImmutableArray<OpenEvent> Open { get; init; } = [];
 
     /// <summary>The lanes with further unfinished events before <see cref="Reached"/>.</summary>
     public ImmutableArray<ParkedLane> Parked { get; init; } = [];
 
-    /// <summary>Stands for the rule that numbered the parked lanes. Under another rule they mean nothing.</summary>
+    /// <summary>
+    /// Identifies the rule that numbered the parked lanes. Under another rule the numbers are invalid.
+    /// </summary>
     public ulong LaneRule { get; init; }
 
     /// <summary>The oldest revision that has unfinished events, or was not read to its end.</summary>
@@ -63,8 +73,8 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         }
     }
 
-    /// <summary>Reads one.</summary>
-    /// <exception cref="InvariantException">It is none.</exception>
+    /// <summary>Decodes a progress record.</summary>
+    /// <exception cref="InvariantException">The record is invalid.</exception>
     public static SubscriptionProgress Read(ProgressRecord record)
     {
         var reader = new SpanReader(record.Content.Span, "subscription's progress");
@@ -91,7 +101,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         };
     }
 
-    /// <summary>Writes it.</summary>
+    /// <summary>Encodes the progress.</summary>
     public byte[] ToArray()
     {
         var writer = new ByteWriter();

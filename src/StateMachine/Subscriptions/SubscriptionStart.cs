@@ -4,8 +4,9 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Subscriptions;
 
 /// <summary>
-/// Where a subscription last began: a row of <see cref="SystemTables.SubscriptionInfo"/>. Progress has no history, so
-/// a restore to a revision learns of a creation or a replay only from this row.
+/// The position from which a subscription was last started, stored as a row of
+/// <see cref="SystemTables.SubscriptionInfo"/>. Progress records have no history, so a restore to a revision learns of
+/// a creation or a replay only from this row.
 /// </summary>
 /// <param name="From">The first revision; 0 for all rows first; null for the next change.</param>
 public sealed record SubscriptionStart(long? From)
@@ -13,7 +14,7 @@ public sealed record SubscriptionStart(long? From)
     /// <summary>The key of a subscription's row.</summary>
     public static byte[] KeyOf(string name) => Encoding.UTF8.GetBytes($"{name}/start");
 
-    /// <summary>The subscription whose start has a key; null for another row of the table.</summary>
+    /// <summary>The subscription name in a start row's key; null for other rows of the table.</summary>
     public static string? NameOf(ReadOnlySpan<byte> key) =>
         key.EndsWith("/start"u8) ? Encoding.UTF8.GetString(key[..^"/start".Length]) : null;
 
@@ -25,7 +26,10 @@ public sealed record SubscriptionStart(long? From)
     public byte[] ToArray() => Encoding.UTF8.GetBytes(
         From is { } from ? FormattableString.Invariant($"{{\"from\":{from}}}") : "{}");
 
-    /// <summary>The first progress. It counts from the revision that its record says was written.</summary>
+    /// <summary>
+    /// The initial progress. Unless it has a fixed revision, it starts from the revision at which its record is
+    /// written.
+    /// </summary>
     public SubscriptionProgress ToProgress(ulong cluster) =>
         new(cluster, new EventPlace(From is > 0 ? From.Value : SubscriptionProgress.ThisRevision, 0))
         {

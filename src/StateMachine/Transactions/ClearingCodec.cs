@@ -1,7 +1,7 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A clearing, as an entry holds it behind its kind. Numbers are little-endian.
+/// Encodes and decodes a clearing, which follows its kind in an entry. Numbers are little-endian.
 /// <code>
 /// clearing = table, start, end, revision:i64, rows:i64, bytes:i64 (what the range held at that revision), transaction (see <see cref="TransactionCodec"/>)
 /// </code>

@@ -5,13 +5,13 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Decides whether a condition is true.</summary>
+/// <summary>Evaluates conditions against rows.</summary>
 internal static class ConditionEvaluation
 {
     /// <summary>Whether all of some conditions are true.</summary>
     /// <param name="conditions">The conditions.</param>
     /// <param name="rows">The rows.</param>
-    /// <param name="ranges">Decides those that are about ranges; null to walk for each.</param>
+    /// <param name="ranges">Evaluates the conditions on ranges together; null to scan for each.</param>
     public static bool AreTrue(ImmutableArray<Condition> conditions, IRowLookup rows, RangeConditions? ranges)
     {
         foreach (var condition in conditions)

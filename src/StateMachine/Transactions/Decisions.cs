@@ -3,13 +3,13 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What the conditions of nested transactions come to before the first operation is done: none of them sees what the transaction
-/// writes itself.
+/// Evaluates the conditions of nested transactions before the first operation runs, so that none of them sees the
+/// transaction's own writes.
 /// </summary>
 internal static class Decisions
 {
-    /// <summary>Decides those that the branch will reach.</summary>
-    /// <returns>The decisions in the order in which the operations are done; null when nothing is nested.</returns>
+    /// <summary>Evaluates the nested transactions that the branch will reach.</summary>
+    /// <returns>The results in execution order; null if nothing is nested.</returns>
     public static Queue<bool>? Of(ImmutableArray<Operation> branch, Overlay rows, RangeConditions? ranges)
     {
         Queue<bool>? decisions = null;

@@ -2,13 +2,13 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>What a transaction did. Refusals are results; exceptions are for broken code.</summary>
+/// <summary>What a transaction did. Rejections are results; exceptions are for broken code.</summary>
 /// <param name="Revision">The store's revision after the transaction: its own when it changed something.</param>
 public abstract record Outcome(long Revision)
 {
     /// <summary>A row was written.</summary>
     /// <param name="Revision">The revision of this transaction.</param>
-    /// <param name="Version">How often the row was written since it was made: 1 for a new row.</param>
+    /// <param name="Version">How often the row was written since it was created: 1 for a new row.</param>
     public sealed record Written(long Revision, long Version) : Outcome(Revision);
 
     /// <summary>Rows were removed: one for a delete, any number (0 too) for a range.</summary>
@@ -31,12 +31,12 @@ public abstract record Outcome(long Revision)
     /// <param name="Results">What each operation of the branch did, in their order.</param>
     public sealed record Transacted(long Revision, bool Succeeded, ImmutableArray<OperationResult> Results) : Outcome(Revision);
 
-    /// <summary>A transaction could not be done: nothing changed.</summary>
+    /// <summary>A transaction failed: nothing changed.</summary>
     /// <param name="Revision">The store's revision.</param>
     /// <param name="Kind">Why.</param>
     /// <param name="Operation">Which operation of the branch taken failed, from 0; -1 when it was none of them.</param>
     /// <param name="Detail">What exactly, for people.</param>
-    /// <param name="InElse">Whether the branch taken was that of conditions which are not true.</param>
+    /// <param name="InElse">Whether the else branch was running.</param>
     public sealed record Failed(long Revision, FailureKind Kind, int Operation, string Detail, bool InElse = false)
         : Outcome(Revision);
 
@@ -46,12 +46,12 @@ public abstract record Outcome(long Revision)
     /// <param name="Fence">The fence of the present holder; 0 when there is none.</param>
     public sealed record Fenced(long Revision, string Lock, long Fence) : Outcome(Revision);
 
-    /// <summary>The request was done before under the same idempotency key: nothing changed.</summary>
+    /// <summary>The request was already applied under the same idempotency key: nothing changed.</summary>
     /// <param name="Revision">The store's revision.</param>
-    /// <param name="First">What came of it then.</param>
+    /// <param name="First">The outcome of the first attempt.</param>
     public sealed record Replayed(long Revision, Outcome First) : Outcome(Revision);
 
-    /// <summary>Another request was done before under the same idempotency key: nothing changed.</summary>
+    /// <summary>A different request has already used the same idempotency key: nothing changed.</summary>
     /// <param name="Revision">The store's revision.</param>
     public sealed record KeyReused(long Revision) : Outcome(Revision);
 }

@@ -1,7 +1,7 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Outcomes as bytes, as they are kept under idempotency keys. All numbers are little-endian.
+/// Encodes and decodes the outcomes that are stored under idempotency keys. All numbers are little-endian.
 /// <code>
 /// outcome = format:u8 (1), kind:u8, revision:i64, by kind:
 ///   written (1)    = version:i64
@@ -30,7 +30,9 @@ public static class OutcomeCodec
     }
 
     /// <summary>Writes an outcome.</summary>
-    /// <param name="outcome">Any but <see cref="Outcome.Replayed"/> and <see cref="Outcome.KeyReused"/>, which are not kept.</param>
+    /// <param name="outcome">
+    /// Any but <see cref="Outcome.Replayed"/> and <see cref="Outcome.KeyReused"/>, which are not stored.
+    /// </param>
     public static byte[] Encode(Outcome outcome)
     {
         var writer = new ByteWriter();

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Decides all conditions of a transaction that are about ranges, in one walk over their rows. A short request can
-/// name the same rows in hundreds of conditions, and every write of the cluster waits while they are decided.
+/// Evaluates all range conditions of a transaction in one scan of their rows. A short request can name the same rows in
+/// hundreds of conditions, and every write of the cluster waits while they are evaluated.
 /// </summary>
 /// <remarks>All conditions, the nested ones too, see the rows as they are before the first operation.</remarks>
 internal sealed class RangeConditions
@@ -12,7 +12,9 @@ internal sealed class RangeConditions
     private readonly List<Condition> _conditions;
     private readonly IRowLookup _rows;
 
-    /// <summary>Whether a condition holds for all of its rows so far. One that has met no row is absent.</summary>
+    /// <summary>
+    /// Whether each condition holds for all of its rows so far. A condition that has met no row has no entry.
+    /// </summary>
     private Dictionary<Condition, bool>? _holds;
 
     private RangeConditions(List<Condition> conditions, IRowLookup rows)
@@ -21,7 +23,9 @@ internal sealed class RangeConditions
         _rows = rows;
     }
 
-    /// <summary>Collects those of a transaction; null when it has fewer than two, which can share nothing.</summary>
+    /// <summary>
+    /// Collects a transaction's range conditions; null if it has fewer than two, because then no scan can be shared.
+    /// </summary>
     public static RangeConditions? Of(Transaction transaction, IRowLookup rows)
     {
         List<Condition>? found = null;
@@ -29,7 +33,7 @@ internal sealed class RangeConditions
         return found is { Count: > 1 } ? new RangeConditions(found, rows) : null;
     }
 
-    /// <summary>Whether one of them is true. The first call decides them all.</summary>
+    /// <summary>Whether one of the conditions is true. The first call evaluates them all.</summary>
     public bool IsTrue(Condition condition)
     {
         _holds ??= DecideAll();
@@ -73,7 +77,9 @@ internal sealed class RangeConditions
         return condition.Key.Span.SequenceCompareTo(key) <= 0 && (end.IsEmpty || key.SequenceCompareTo(end) < 0);
     }
 
-    /// <summary>Cuts each table at the bounds of its conditions, so that a part's rows have the same ones.</summary>
+    /// <summary>
+    /// Splits each table at the bounds of its conditions, so that the same conditions apply to all rows of a segment.
+    /// </summary>
     private Dictionary<Condition, bool> DecideAll()
     {
         var holds = new Dictionary<Condition, bool>(ReferenceEqualityComparer.Instance);

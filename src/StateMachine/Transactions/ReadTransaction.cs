@@ -5,8 +5,8 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A transaction that only reads, answered from one view of the rows: with what it would answer if it went through the log. It goes in
-/// steps, so that its caller can let others go first between two.
+/// Runs a read-only transaction against one view, with the same result as if it had gone through the log. It runs in
+/// steps, so that the caller can yield to other work in between.
 /// </summary>
 /// <param name="transaction">The transaction, bound to its tables as the view has them.</param>
 /// <param name="fences">The locks that the caller says it holds.</param>
@@ -20,20 +20,20 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     private readonly ReadAllowance _allowance = new();
     private Outcome? _outcome;
 
-    /// <summary>What came of it, after the last step.</summary>
+    /// <summary>The outcome, available after the last step.</summary>
     public Outcome Outcome => _outcome ?? throw new InvariantException("a transaction has an outcome when its last step is done");
 
-    /// <summary>How many rows its ranges have gone through.</summary>
+    /// <summary>The number of rows that its ranges have scanned.</summary>
     public long Walked => _allowance.Walked;
 
-    /// <summary>About how many bytes it answers with so far.</summary>
+    /// <summary>The approximate size of its response so far, in bytes.</summary>
     public long Bytes => _allowance.Bytes;
 
     /// <summary>How many bytes of single rows it has read, for its conditions too.</summary>
     public long BytesFound => _rows.BytesFound;
 
-    /// <summary>Does it: each item is a step that was done.</summary>
-    /// <returns>The number of the branch's operation that each belongs to; -1 for the conditions.</returns>
+    /// <summary>Runs the transaction, yielding after each step.</summary>
+    /// <returns>For each step, the index of its operation in the branch; -1 for the conditions.</returns>
     public IEnumerable<int> Steps()
     {
         var revision = view.Position.Revision;
@@ -84,7 +84,9 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     private long HoldersFence(string name) =>
         _rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.HoldersFence(row.Value.Span) : 0;
 
-    /// <summary>The steps of an operation: the last one has its result, unless too much was asked for.</summary>
+    /// <summary>
+    /// The steps of an operation. The last one yields the result, unless the read budget was exceeded.
+    /// </summary>
     private IEnumerable<OperationResult?> Do(Operation operation) => operation switch
     {
         Operation.Get get => [Get(get)],

@@ -3,7 +3,8 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A transaction of several operations, as an entry holds it behind its kind. All numbers are little-endian.
+/// Encodes and decodes a transaction of several operations, which follows its kind in an entry. All numbers are
+/// little-endian.
 /// <code>
 /// transaction = count:u16, requirement × count, count:u16, condition × count, branch, branch
 /// requirement = table, revision:i64

@@ -6,16 +6,21 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Decides what a transaction of several operations does, over an overlay that its caller writes when it succeeds.</summary>
+/// <summary>
+/// Evaluates a transaction of several operations against an overlay. If it succeeds, the caller writes the overlay's
+/// changes.
+/// </summary>
 internal static class TransactionEvaluation
 {
-    /// <summary>Decides.</summary>
+    /// <summary>Checks the required definitions, evaluates the conditions, and runs the chosen branch.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="rows">The rows, unchanged yet; afterwards, unless it failed, with all that it did.</param>
+    /// <param name="rows">
+    /// An empty overlay. Afterwards it has the transaction's changes, which are valid unless it failed.
+    /// </param>
     /// <param name="guards">Which keys only holders of locks may write.</param>
     /// <param name="fences">The locks that the writer holds.</param>
     /// <param name="shared">Which tables are shared with other clusters.</param>
-    /// <returns>The outcome, with the revision from before.</returns>
+    /// <returns>The outcome, with the revision from before the transaction.</returns>
     public static Outcome Run(Transaction transaction, Overlay rows, Guards guards, ReadOnlySpan<Fence> fences, SharedTables shared)
     {
         var revision = rows.Revision - 1;
@@ -52,7 +57,7 @@ internal static class TransactionEvaluation
         return new Outcome.Transacted(revision, succeeded, results.MoveToImmutable());
     }
 
-    /// <summary>The refusal of a write that lacks a lock.</summary>
+    /// <summary>The rejection of a write that lacks a lock.</summary>
     public static Outcome.Fenced Fenced(Overlay rows, long revision, string name) =>
         new(revision, name, HoldersFence(rows, name));
 
@@ -60,7 +65,7 @@ internal static class TransactionEvaluation
     public static long HoldersFence(Overlay rows, string name) =>
         rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.HoldersFence(row.Value.Span) : 0;
 
-    /// <summary>Removes the leases that puts made and that have no row any more.</summary>
+    /// <summary>Removes the implicit leases, which puts created, that no longer have any rows.</summary>
     public static void EndUnusedLeases(Overlay rows)
     {
         foreach (var lease in rows.Lists.Left)

@@ -1,25 +1,30 @@
 namespace RaftCluster.StateMachine.Versions;
 
-/// <summary>What becomes of versions whose writers did not know of each other.</summary>
+/// <summary>
+/// How a table resolves concurrent versions of a row: those whose writers did not know of each other.
+/// </summary>
 public enum ConflictRule : byte
 {
     /// <summary>The latest stamp wins, and the others are gone.</summary>
     Newest = 0,
 
-    /// <summary>All of them stay until a write says that it replaces them. The newest is shown.</summary>
+    /// <summary>All of them stay until a write names them as replaced. Reads return the newest.</summary>
     Record = 1,
 
-    /// <summary>As <see cref="Record"/>, but while several are open a write must say what it replaces.</summary>
+    /// <summary>Like <see cref="Record"/>, but while several are open, a write must name what it replaces.</summary>
     Prompt = 2,
 
-    /// <summary>One cluster writes a row, so there are none; but after its home was taken from a cluster that went on, as <see cref="Record"/>.</summary>
+    /// <summary>
+    /// Only one site writes a row, so there are none. If its home was taken from a site that kept writing, it acts like
+    /// <see cref="Record"/>.
+    /// </summary>
     Home = 3,
 
     /// <summary>Each column is merged by itself.</summary>
     Merge = 4,
 }
 
-/// <summary>What the rules are called, and what they have in common.</summary>
+/// <summary>The names and properties of the conflict rules.</summary>
 public static class ConflictRules
 {
     /// <summary>The names, in the order of the rules.</summary>

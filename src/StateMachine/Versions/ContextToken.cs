@@ -5,13 +5,13 @@ using System.IO.Hashing;
 namespace RaftCluster.StateMachine.Versions;
 
 /// <summary>
-/// What a reader was shown of a row, as text for it to send back with a write, which then replaces that and nothing else. All
-/// numbers are little-endian.
+/// Encodes a context: the version vector that a read returned, as text. The client sends it back with a write, which
+/// then replaces exactly those versions. All numbers are little-endian.
 /// <code>
 /// token = base64url(format:u8 (1), count:u16, (origin:u64, number:i64) × count, check:u32)
-/// check = the lower half of XxHash3 over all before it, seeded with XxHash3 over the row's place
+/// check = the lower half of XxHash3 over all before it, seeded with XxHash3 over the row's storage key
 /// </code>
-/// The check has the place in it: what was seen of one row says nothing of another.
+/// The check includes the key, because the version vector of one row says nothing about another.
 /// </summary>
 public static class ContextToken
 {
@@ -20,12 +20,12 @@ public static class ContextToken
     private const int OriginLength = 8 + 8;
     private const int CheckLength = 4;
 
-    /// <summary>The most origins that a token names.</summary>
+    /// <summary>The maximum number of origins in a token.</summary>
     private const int MostOrigins = 1000;
 
     /// <summary>Makes a token.</summary>
-    /// <param name="seen">What was shown.</param>
-    /// <param name="place">Which row: the same bytes for the same row.</param>
+    /// <param name="seen">The version vector that was read.</param>
+    /// <param name="place">Identifies the row: the same bytes for the same row.</param>
     public static string Write(Seen seen, ReadOnlySpan<byte> place)
     {
         var origins = seen.Origins;
@@ -46,9 +46,9 @@ public static class ContextToken
     }
 
     /// <summary>Reads a token.</summary>
-    /// <param name="token">What somebody sent.</param>
-    /// <param name="place">Which row it is sent for.</param>
-    /// <returns>What was shown; null when the token is none, or one of another row.</returns>
+    /// <param name="token">The text that the client sent.</param>
+    /// <param name="place">Identifies the row that it was sent for.</param>
+    /// <returns>The version vector; null if the token is invalid, or for another row.</returns>
     public static Seen? Read(string token, ReadOnlySpan<byte> place)
     {
         var longest = HeadLength + (OriginLength * MostOrigins) + CheckLength;
@@ -73,7 +73,7 @@ public static class ContextToken
             origins[at] = (BinaryPrimitives.ReadUInt64LittleEndian(origin), BinaryPrimitives.ReadInt64LittleEndian(origin[8..]));
         }
 
-        // Anybody can compute the check.
+        // Any client can compute the check, so the content must be validated too.
         return origins.All(one => one.Number > 0) && origins.DistinctBy(one => one.Origin).Count() == count ? Seen.Of(origins) : null;
     }
 

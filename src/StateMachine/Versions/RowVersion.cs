@@ -2,11 +2,14 @@ namespace RaftCluster.StateMachine.Versions;
 
 /// <summary>One version of a row.</summary>
 /// <param name="Stamp">When it was written, and by whom.</param>
-/// <param name="IsDelete">Whether the row was removed by it.</param>
-/// <param name="Content">What it says; only whoever keeps it knows the form.</param>
+/// <param name="IsDelete">Whether it deletes the row.</param>
+/// <param name="Content">Its content, whose format only the row's store knows.</param>
 public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte> Content) : IComparable<RowVersion>
 {
-    /// <summary>By stamp. Nobody gives a stamp twice; should it happen, all still choose the same: the delete, then the greater bytes.</summary>
+    /// <summary>
+    /// Orders by stamp. No stamp should be used twice. If one is, all replicas still choose the same: the delete, then
+    /// the greater bytes.
+    /// </summary>
     public int CompareTo(RowVersion? other)
     {
         if (other is null)

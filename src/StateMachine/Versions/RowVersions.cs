@@ -3,32 +3,35 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Versions;
 
-/// <summary>The versions of a row that one participant knows, and what it has seen of the row's writes.</summary>
+/// <summary>
+/// The versions of a row that one replica or site has, with the version vector of all writes that it has seen: a
+/// multi-value register. A write that is in the vector but not among the versions was replaced or removed.
+/// </summary>
 /// <remarks>
-/// Merging is the same in any order, in any grouping and any number of times, as long as an origin writes only to rows of which it
-/// has kept all that it wrote before.
+/// Merging is commutative, associative and idempotent, as long as an origin (a writer's id) only writes to rows of
+/// which it has kept all its earlier writes.
 /// </remarks>
 public sealed class RowVersions
 {
     private RowVersions(Seen seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null) => (Seen, Versions, Merged) = (seen, versions, merged);
 
-    /// <summary>A row of which nothing is known.</summary>
+    /// <summary>A row without any write.</summary>
     public static RowVersions None { get; } = new(Seen.Nothing, []);
 
-    /// <summary>What was seen of the row's writes; always all of <see cref="Versions"/>.</summary>
+    /// <summary>The version vector of the row's writes. It always covers <see cref="Versions"/>.</summary>
     public Seen Seen { get; }
 
     /// <summary>The versions that nothing has replaced, the newest first.</summary>
     public ImmutableArray<RowVersion> Versions { get; }
 
-    /// <summary>What is kept of the columns where they are merged: the only version is made of it. Null elsewhere.</summary>
+    /// <summary>The column state of a merged row, from which its only version is derived; otherwise null.</summary>
     public MergedRow? Merged { get; }
 
     /// <summary>The newest version; null when there is none.</summary>
     public RowVersion? Newest => Versions.IsEmpty ? null : Versions[0];
 
-    /// <summary>Makes one from its parts.</summary>
-    /// <param name="seen">What was seen.</param>
+    /// <summary>Creates one from a version vector and versions.</summary>
+    /// <param name="seen">The version vector.</param>
     /// <param name="versions">The versions, each with a stamp of its own, in any order.</param>
     public static RowVersions Of(Seen seen, IEnumerable<RowVersion> versions)
     {
@@ -41,17 +44,17 @@ public sealed class RowVersions
         return new RowVersions(seen, sorted);
     }
 
-    /// <summary>Makes one of a row whose columns are merged.</summary>
+    /// <summary>Creates one from a row whose columns are merged.</summary>
     public static RowVersions Of(MergedRow row) => row.Seen.Origins.IsEmpty ? None : new RowVersions(row.Seen, [row.Version], row);
 
     /// <summary>Whether both have the same versions, and have seen the same.</summary>
     public bool IsSame(RowVersions other) => Seen.Equals(other.Seen) && Versions.AsSpan().SequenceEqual(other.Versions.AsSpan());
 
-    /// <summary>The same, with another content in the newest version.</summary>
+    /// <summary>Returns a copy with another content in the newest version.</summary>
     public RowVersions WithContent(ReadOnlyMemory<byte> content) =>
         new(Seen, Versions.SetItem(0, Versions[0] with { Content = content }), Merged);
 
-    /// <summary>A write: it replaces what its writer had seen, and nothing else.</summary>
+    /// <summary>Applies a write, which replaces exactly the versions that its writer had seen.</summary>
     /// <param name="replaced">What the writer had seen.</param>
     /// <param name="added">The new version; null when the row is only to be removed.</param>
     public RowVersions Write(Seen replaced, RowVersion? added)
@@ -61,14 +64,14 @@ public sealed class RowVersions
     }
 
     /// <summary>
-    /// Brings together what two participants know. A version that only one of them has stays if the other had not seen it; otherwise the
-    /// other has replaced or removed it already.
+    /// Merges the states of two replicas. A version that only one has stays if the other has not seen it; otherwise the
+    /// other has already replaced or removed it.
     /// </summary>
     public RowVersions Merge(RowVersions other)
     {
         if (Merged is not null || other.Merged is not null)
         {
-            // Whoever has another form has nothing yet.
+            // A side that is not in merged form has no writes yet.
             return Merged is null ? other : other.Merged is null ? this : Of(Merged.Merge(other.Merged));
         }
 

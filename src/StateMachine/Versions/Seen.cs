@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine.Versions;
 
-/// <summary>A version vector: up to which number somebody has seen the writes of each origin.</summary>
+/// <summary>
+/// An immutable version vector: for each origin (a writer's id), the highest write number that was seen. It covers all
+/// earlier writes of that origin too.
+/// </summary>
 public sealed class Seen : IEquatable<Seen>
 {
     // By origin, ascending. An origin of which nothing was seen is not in it.
@@ -10,7 +13,7 @@ public sealed class Seen : IEquatable<Seen>
 
     private Seen(ImmutableArray<(ulong Origin, long Number)> origins) => _origins = origins;
 
-    /// <summary>Nothing was seen.</summary>
+    /// <summary>The empty vector.</summary>
     public static Seen Nothing { get; } = new([]);
 
     /// <summary>The origins and their highest numbers, by origin.</summary>
@@ -34,7 +37,7 @@ public sealed class Seen : IEquatable<Seen>
     /// <summary>Whether a write was seen.</summary>
     public bool Has(in Stamp stamp) => stamp.Number <= NumberOf(stamp.Origin);
 
-    /// <summary>Whether all that <paramref name="other"/> has was seen.</summary>
+    /// <summary>Whether it covers everything that <paramref name="other"/> does.</summary>
     public bool Covers(Seen other)
     {
         foreach (var (origin, number) in other._origins)
@@ -48,13 +51,13 @@ public sealed class Seen : IEquatable<Seen>
         return true;
     }
 
-    /// <summary>The same, but nothing of one origin.</summary>
+    /// <summary>Returns a copy without one origin.</summary>
     public Seen Without(ulong origin) => NumberOf(origin) == 0 ? this : new Seen(_origins.RemoveAll(one => one.Origin == origin));
 
-    /// <summary>The same, and a write.</summary>
+    /// <summary>Returns a copy that also covers a write.</summary>
     public Seen With(in Stamp stamp) => Has(stamp) ? this : With(new Seen([(stamp.Origin, stamp.Number)]));
 
-    /// <summary>All that one of the two has.</summary>
+    /// <summary>The union of both: the higher number of each origin.</summary>
     public Seen With(Seen other)
     {
         if (Covers(other))

@@ -1,9 +1,11 @@
 namespace RaftCluster.StateMachine.Versions;
 
-/// <summary>When a version was written, and by whom. The versions of a row are ordered by it.</summary>
+/// <summary>Identifies a write by when and where it was made. The versions of a row are ordered by it.</summary>
 /// <param name="Time">In microseconds since 1970: the writer's clock, but later than every version that it replaced.</param>
-/// <param name="Origin">The store or the cluster that wrote it.</param>
-/// <param name="Number">The number of the write at its origin. It only rises there, so <see cref="Seen"/> needs no more than the highest.</param>
+/// <param name="Origin">The id of the replica or site that wrote it.</param>
+/// <param name="Number">
+/// The number of the write at its origin. It only rises there, so a <see cref="Seen"/> needs only the highest.
+/// </param>
 public readonly record struct Stamp(long Time, ulong Origin, long Number) : IComparable<Stamp>
 {
     /// <summary>A stamp whose origin numbers its writes by their times.</summary>

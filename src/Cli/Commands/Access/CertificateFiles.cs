@@ -4,7 +4,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftCluster.Cli;
 
-/// <summary>A small CA in a folder: PEM files, keys on the curve P-256 that their owner alone can read.</summary>
+/// <summary>
+/// A minimal certificate authority, stored as PEM files in a folder. Keys use the curve P-256 and are readable only by
+/// their owner.
+/// </summary>
 internal static class CertificateFiles
 {
     private const string Authority = "ca";
@@ -12,15 +15,15 @@ internal static class CertificateFiles
     private static readonly Oid _ofServers = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid _ofClients = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>A clock that is a little behind takes it all the same.</summary>
+    /// <summary>How far certificates are backdated, so that a machine with a slow clock accepts them.</summary>
     private static readonly TimeSpan _behind = TimeSpan.FromHours(1);
 
     /// <summary>Makes a CA.</summary>
     /// <param name="folder">Where its files go.</param>
-    /// <param name="holds">For how long.</param>
-    /// <param name="now">From when on.</param>
+    /// <param name="holds">The validity period.</param>
+    /// <param name="now">The current time.</param>
     /// <returns>The files that were made.</returns>
-    /// <exception cref="IOException">One is there already, or can't be written.</exception>
+    /// <exception cref="IOException">A file already exists or can't be written.</exception>
     internal static string[] MakeAuthority(string folder, TimeSpan holds, DateTimeOffset now)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -36,11 +39,11 @@ internal static class CertificateFiles
     /// <param name="folder">Where the CA is, and the files go.</param>
     /// <param name="node">The node's id.</param>
     /// <param name="addresses">Names and IP addresses of it.</param>
-    /// <param name="holds">For how long; no longer than the CA.</param>
-    /// <param name="now">From when on.</param>
+    /// <param name="holds">The validity period, capped at the CA's expiry.</param>
+    /// <param name="now">The current time.</param>
     /// <returns>The files that were made.</returns>
-    /// <exception cref="IOException">There is no CA, one of them is there already, or can't be written.</exception>
-    /// <exception cref="ArgumentException">An address is none.</exception>
+    /// <exception cref="IOException">The CA is missing, or a file already exists or can't be written.</exception>
+    /// <exception cref="ArgumentException">An address is neither a DNS name nor an IP address.</exception>
     internal static string[] MakeNode(string folder, string node, IEnumerable<string> addresses, TimeSpan holds, DateTimeOffset now)
     {
         using var authority = ReadAuthority(folder);
@@ -61,12 +64,15 @@ internal static class CertificateFiles
         return MakeSigned(folder, authority, node, [_ofServers, _ofClients], names.Build(), holds, now);
     }
 
-    /// <summary>Makes a client's certificate, signed by the CA of the folder. It names no host, so it is no node's.</summary>
+    /// <summary>
+    /// Creates a client certificate, signed by the folder's CA. It names no host, so it can't be used as a node's
+    /// certificate.
+    /// </summary>
     /// <inheritdoc cref="MakeNode"/>
     /// <param name="folder">Where the CA is, and the files go.</param>
     /// <param name="name">The name of the client's token.</param>
-    /// <param name="holds">For how long; no longer than the CA.</param>
-    /// <param name="now">From when on.</param>
+    /// <param name="holds">The validity period, capped at the CA's expiry.</param>
+    /// <param name="now">The current time.</param>
     internal static string[] MakeClient(string folder, string name, TimeSpan holds, DateTimeOffset now)
     {
         if (name.Length is 0 or > 64

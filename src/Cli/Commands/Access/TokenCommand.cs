@@ -7,7 +7,7 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl token</c>: the tokens that clients show, where nodes ask for them.</summary>
+/// <summary><c>raftctl token</c>: creates, lists and revokes the tokens that clients authenticate with.</summary>
 internal static class TokenCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new("token", "Makes, shows and revokes the tokens of clients.")

@@ -94,7 +94,7 @@ internal static class BackupCommand
         return command;
     }
 
-    /// <summary>How far a restore is: the folder grows to about the size of the backups.</summary>
+    /// <summary>Estimates the progress of a restore: the folder grows to about the size of the backup files.</summary>
     private static string Restored(string folder, string[] files)
     {
         try

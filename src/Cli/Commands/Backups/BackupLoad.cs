@@ -9,7 +9,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl backup load</c>: sends the rows that the node's program reads out of a backup to the cluster.
+/// <c>raftctl backup load</c>: runs <c>raftcluster-node</c> to read the rows of a backup, and sends them to the cluster
+/// in batches.
 /// </summary>
 internal static class BackupLoad
 {
@@ -72,7 +73,9 @@ internal static class BackupLoad
         }
     }
 
-    /// <summary>Reads whole rows: <c>place length:u16, place, record length:u32, record</c>.</summary>
+    /// <summary>
+    /// Reads a batch of complete rows, each encoded as <c>key length:u16, key, record length:u32, record</c>.
+    /// </summary>
     private static async Task<byte[]> ReadBatchAsync(Stream rows, CancellationToken cancellation)
     {
         using var batch = new MemoryStream();

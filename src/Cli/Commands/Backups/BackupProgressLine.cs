@@ -2,12 +2,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Shows how far a backup has come, on one line that a person sees.</summary>
+/// <summary>Displays a backup's progress on one terminal line.</summary>
 internal sealed class BackupProgressLine(Terminal terminal) : IProgress<BackupProgress>
 {
     private readonly ProgressLine _line = new(terminal);
 
-    /// <summary>Whether anything has come.</summary>
+    /// <summary>Whether any progress has been reported.</summary>
     internal bool HasBegun { get; private set; }
 
     /// <inheritdoc/>
@@ -18,6 +18,6 @@ internal sealed class BackupProgressLine(Terminal terminal) : IProgress<BackupPr
         _line.Show(seconds => $"{value.Info.Node}: {percent}{value.Bytes >> 10} KiB, {value.Bytes / seconds / (1 << 20):f1} MiB/s");
     }
 
-    /// <summary>Leaves the line.</summary>
+    /// <summary>Ends the progress line.</summary>
     internal void End() => _line.End();
 }

@@ -10,10 +10,10 @@ internal sealed class BackupSave
 {
     private const string StandardOutput = "-";
 
-    /// <summary>A node that does not say how it is within this time is not asked for a backup.</summary>
+    /// <summary>A node that does not report its status within this time is not asked for a backup.</summary>
     private static readonly TimeSpan _longestLook = TimeSpan.FromSeconds(2);
 
-    /// <summary>What a node has to begin at the least, however much of the time others took.</summary>
+    /// <summary>The minimum time a node gets to start the backup, however long earlier attempts took.</summary>
     private static readonly TimeSpan _shortestTry = TimeSpan.FromMilliseconds(500);
 
     private readonly Argument<string> _file = new("file") { Description = "The file to make; '-' for standard output.", Validators = { OutputPath.Check } };
@@ -142,7 +142,10 @@ internal sealed class BackupSave
         return ExitCodes.Ok;
     }
 
-    /// <summary>Asks one node after the other, as long as nothing has come: each may take half of the time that is left, the last one all.</summary>
+    /// <summary>
+    /// Tries the nodes in order until one starts sending. Each gets half of the remaining time, and the last gets all
+    /// of it.
+    /// </summary>
     private static async Task<BackupResult> AskAsync(
         CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, Stream target)
     {
@@ -170,16 +173,17 @@ internal sealed class BackupSave
     }
 
     /// <summary>
-    /// Whom to ask, in this order: followers, those that lack least first, then learners, the leader last. Those that don't say
-    /// how they are have no place, unless one was named.
+    /// Returns the nodes to try, in order: followers by increasing lag, then learners, then the leader. Nodes that
+    /// report no status are skipped, unless the user named one.
     /// </summary>
     private async Task<List<MemberInfo>> NodesAsync(CommandContext context, RaftClusterClient client)
     {
-        // All at once, and then those that only they know: however many hang, half of the time is left.
+        // Queries the endpoints in parallel, then the members they report. However many hang, half of the timeout
+        // remains.
         var timeLimit = context.Timeout / 4 < _longestLook ? context.Timeout / 4 : _longestLook;
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
         var statuses = views.Select(view => view.Status).OfType<ClusterStatus>().ToArray();
-        // When nobody says anything, it is tried again for as long as it may take.
+        // If no node responded, keep retrying until the timeout.
         var status = StatusReport.LeaderOf(statuses) ?? statuses.FirstOrDefault() ?? await client.GetStatusAsync(context.Cancellation);
         var named = context.Parsed.GetValue(_node);
         var silent = statuses.Length == 0 || named is not null ? [] : views.Where(view => view.Status is null && view.Id is not null).ToArray();

@@ -2,7 +2,10 @@ using System.CommandLine;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl recover</c>: makes a cluster of one member of what is left, when a majority of the nodes is lost for good.</summary>
+/// <summary>
+/// <c>raftctl recover</c>: builds a one-member cluster from the surviving data folders, after a majority of the nodes
+/// is permanently lost.
+/// </summary>
 internal static class RecoverCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)

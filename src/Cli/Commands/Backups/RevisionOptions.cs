@@ -17,7 +17,7 @@ internal sealed class RevisionOptions
         Description = "Keeps the revision and the history, also when etcd's clients have used the cluster.",
     };
 
-    /// <summary>Those that are stated, as the node's program takes them.</summary>
+    /// <summary>Returns the specified options as arguments for <c>raftcluster-node</c>.</summary>
     internal IEnumerable<string> Stated(ParseResult parsed) =>
         new[] { Raise, Keep }.Where(option => parsed.GetValue(option)).Select(static option => option.Name);
 }

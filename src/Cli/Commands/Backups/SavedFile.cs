@@ -3,8 +3,8 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// A file that has its name only once all of it is on the disk. Until then it has <c>.part</c> behind it, which a later try
-/// begins anew.
+/// A file that gets its final name only when it is complete and synced. Until then its name ends with <c>.part</c>, and
+/// a later attempt overwrites it.
 /// </summary>
 internal sealed class SavedFile : IAsyncDisposable
 {
@@ -20,8 +20,8 @@ internal sealed class SavedFile : IAsyncDisposable
     /// <summary>Where its bytes go.</summary>
     internal Stream Stream => _stream;
 
-    /// <summary>Begins it.</summary>
-    /// <exception cref="IOException">It can't be made, or another process is at it.</exception>
+    /// <summary>Creates the temporary file.</summary>
+    /// <exception cref="IOException">The file can't be created, or another process has it open.</exception>
     internal static SavedFile Begin(string path)
     {
         path = Path.GetFullPath(path);
@@ -34,8 +34,8 @@ internal sealed class SavedFile : IAsyncDisposable
         return new SavedFile(path, new FileStream(path + Unfinished, how));
     }
 
-    /// <summary>Gives it its name, when it is on the disk.</summary>
-    /// <param name="overwrites">Whether it takes the place of what has that name.</param>
+    /// <summary>Syncs the file and renames it to its final name.</summary>
+    /// <param name="overwrites">Whether to replace an existing file.</param>
     /// <exception cref="IOException">The disk failed, or there is something of that name.</exception>
     internal async Task SaveAsync(bool overwrites)
     {

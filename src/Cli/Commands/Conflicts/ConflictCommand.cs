@@ -6,7 +6,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl conflict</c>: rows whose writers did not know of each other.</summary>
+/// <summary><c>raftctl conflict</c>: lists and resolves rows that have concurrent versions.</summary>
 internal static class ConflictCommand
 {
     private const string Form = "table/key";
@@ -23,7 +23,7 @@ internal static class ConflictCommand
         ConflictWatch.Create(terminal, globals),
     };
 
-    /// <summary>A version as the end of a line: when and where it was written, and what it says.</summary>
+    /// <summary>Formats a version as tab-separated columns: id, state, time and value.</summary>
     internal static string Say(RowVersion version) => string.Join('\t', Cells(version));
 
     private static string[] Cells(RowVersion version) =>
@@ -162,7 +162,7 @@ internal static class ConflictCommand
         }
     }
 
-    /// <summary>A row's versions, with those that lost behind the others.</summary>
+    /// <summary>Reads a row's versions, with the losing versions last.</summary>
     private static async Task<RowConflict?> FindAsync(CommandContext context, RaftClusterClient client, string table, string key)
     {
         if (await client.Conflicts.GetAsync(table, key, context.Cancellation) is not { } found)

@@ -4,7 +4,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl conflict watch</c>: tells open conflicts as they come, or has a program decide them.</summary>
+/// <summary>
+/// <c>raftctl conflict watch</c>: prints open conflicts as they appear, or runs a program to resolve them.
+/// </summary>
 internal static class ConflictWatch
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -51,7 +53,7 @@ internal static class ConflictWatch
             }
             catch (OperationCanceledException) when (context.Cancellation.IsCancellationRequested)
             {
-                // Interrupted is how it ends.
+                // An interrupt is the normal way to end this command.
                 return ExitCodes.Ok;
             }
         }));
@@ -77,7 +79,9 @@ internal static class ConflictWatch
         }
     }
 
-    /// <summary>Has each open conflict looked at once, and again when its row has changed.</summary>
+    /// <summary>
+    /// Polls for open conflicts, and calls <paramref name="see"/> once for each, and again when its row changes.
+    /// </summary>
     private static async Task FollowAsync(
         CommandContext context, RaftClusterClient client, Rows rows, TimeSpan? pause,
         Func<RowConflict, CancellationToken, Task> see, CancellationToken stop)

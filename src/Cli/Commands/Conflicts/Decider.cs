@@ -5,17 +5,19 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Has a program decide conflicts: it is told the versions, and says what the row becomes.</summary>
+/// <summary>
+/// Resolves conflicts with an external program, which reads a row's versions on standard input and prints the new row.
+/// </summary>
 /// <param name="context">The command.</param>
 /// <param name="client">The cluster.</param>
 /// <param name="table">The table.</param>
 /// <param name="program">The program, as the shell runs it.</param>
 internal sealed class Decider(CommandContext context, RaftClusterClient client, string table, string program)
 {
-    /// <summary>Whether it left a conflict open because of a fault.</summary>
+    /// <summary>Whether an error left a conflict unresolved.</summary>
     internal bool HasFailed { get; private set; }
 
-    /// <summary>Has it decide one.</summary>
+    /// <summary>Runs the program for one conflict, and applies its decision.</summary>
     internal async Task DecideAsync(RowConflict row, CancellationToken stop)
     {
         var (code, said) = await RunAsync(row, stop);
@@ -88,7 +90,7 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         }
         catch (IOException)
         {
-            // It decides without reading.
+            // The program exited without reading its input.
         }
     }
 

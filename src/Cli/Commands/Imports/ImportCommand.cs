@@ -5,7 +5,7 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl import</c>: writes the rows of a file, which may come from another store.</summary>
 internal static class ImportCommand
 {
-    /// <summary>So many writes are under way at once: they share requests.</summary>
+    /// <summary>The number of concurrent writes, which the client batches into shared requests.</summary>
     private const int AtOnce = 512;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -99,7 +99,7 @@ internal static class ImportCommand
         return command;
     }
 
-    /// <summary>Reads a file to its end, so that what is wrong with it is told before anything is written.</summary>
+    /// <summary>Validates the entire file before anything is written.</summary>
     /// <returns>How many rows are to be written.</returns>
     private static async Task<long> CheckAsync(
         Stream source, ImportFormat? format, ImportPlan plan, CancellationToken cancellation)

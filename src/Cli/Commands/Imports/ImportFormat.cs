@@ -4,7 +4,7 @@ using System.Text.Unicode;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Whose rows a file has: they differ in what is base64.</summary>
+/// <summary>The program that exported a file. The formats differ in which fields are base64.</summary>
 internal enum ImportFormat
 {
     /// <summary>raftctl's and the nodes': key and value are text, and bytes are in <c>value64</c>.</summary>
@@ -18,8 +18,8 @@ internal enum ImportFormat
 }
 
 /// <summary>
-/// Tells whose rows a file has by their members, which stay when an export was filtered. Rows with a key and a value alone have none that
-/// tells: their values decide, and where these can be either, nobody guesses.
+/// Detects a file's format from property names that survive filtering of an export. For rows with only a key and a
+/// value ("bare" rows), the values decide. If they are ambiguous, it fails rather than guess.
 /// </summary>
 internal sealed class FormatJudge(ImportFormat? stated)
 {
@@ -31,10 +31,10 @@ internal sealed class FormatJudge(ImportFormat? stated)
             name => (name, ImportFormat.Raftctl)),
     ];
 
-    // Most rows of a file have the same members: what told of the last one is looked for first.
+    // Most rows of a file have the same properties, so check the last match first.
     private (string Member, ImportFormat Format) _last = _marks[0];
 
-    // Of rows with a key and a value alone, until one decides for all.
+    // The evidence from bare rows, until one decides the format for all.
     private ImportFormat? _bare;
     private bool _hasBare;
     private bool _allKeysEncoded = true;
@@ -45,10 +45,10 @@ internal sealed class FormatJudge(ImportFormat? stated)
     private bool _hasEtcd;
     private bool _hasEtcdValue;
 
-    /// <summary>Whether the rows that were seen tell how all of them are to be read.</summary>
+    /// <summary>Whether the rows seen so far determine the format.</summary>
     internal bool IsCertain => (!_hasBare || _bare is not null) && (!_hasEtcd || _hasEtcdValue);
 
-    /// <summary>Looks at a row.</summary>
+    /// <summary>Collects the evidence from one row.</summary>
     internal void See(in JsonRecord record)
     {
         if (stated is not null)
@@ -69,8 +69,8 @@ internal sealed class FormatJudge(ImportFormat? stated)
         }
     }
 
-    /// <summary>Decides by what was seen, since there is no more, or enough.</summary>
-    /// <exception cref="InvalidDataException">It can be either.</exception>
+    /// <summary>Decides from the evidence so far, at the end of the file or of the sample.</summary>
+    /// <exception cref="InvalidDataException">The format is ambiguous.</exception>
     internal void Decide()
     {
         if (_hasEtcd && !_hasEtcdValue)
@@ -91,7 +91,7 @@ internal sealed class FormatJudge(ImportFormat? stated)
                 "the rows have a key and a value alone, and every value can be text or base64: --format says which, as raftctl (text), consul (values are base64) or etcd (keys too)");
     }
 
-    /// <summary>Whose row it is.</summary>
+    /// <summary>Returns a row's format.</summary>
     internal ImportFormat Of(in JsonRecord record) => stated ?? MarkOf(record) ?? _bare ?? ImportFormat.Raftctl;
 
     private ImportFormat? MarkOf(in JsonRecord record)
@@ -156,15 +156,18 @@ internal sealed class FormatJudge(ImportFormat? stated)
         }
         catch (InvalidOperationException)
         {
-            // Half a surrogate pair, which is named when the row is read.
+            // An unpaired surrogate, which is reported when the row is read.
             return null;
         }
     }
 
-    /// <summary>Whether text that happens to be base64 of rubbish is text: a word as <c>port</c> or <c>8080</c>, or a hash in hex digits.</summary>
+    /// <summary>
+    /// Whether a string that happens to be valid base64 is probably plain text: a word such as <c>port</c> or
+    /// <c>8080</c>, or a hex hash.
+    /// </summary>
     private static bool IsWord(string text) => !text.EndsWith('=') && (text.Length < 32 || text.All(char.IsAsciiHexDigit));
 
-    /// <summary>Whether bytes are text that somebody may have written.</summary>
+    /// <summary>Whether bytes are UTF-8 text without unusual control characters.</summary>
     private static bool IsReadable(byte[] bytes) =>
         Utf8.IsValid(bytes) && !Encoding.UTF8.GetString(bytes).Any(letter => char.IsControl(letter) && letter is not ('\n' or '\r' or '\t'));
 }

@@ -7,27 +7,28 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Reads rows as raftctl, a node's HTTP API, etcdctl and consul print them, whole or filtered, in an array or one after the other.
+/// Reads rows exported by raftctl, a node's HTTP API, etcdctl or consul. They may be complete or filtered, in an array
+/// or one after another.
 /// </summary>
 /// <param name="file">The file's text, in UTF-8.</param>
-/// <param name="format">Whose rows they are; null when they tell themselves.</param>
+/// <param name="format">The file's format; null to detect it.</param>
 internal sealed class ImportReader(Stream file, ImportFormat? format)
 {
-    /// <summary>So many rows are held at most until it is certain how they are to be read.</summary>
+    /// <summary>The maximum number of rows to buffer while the format is undetermined.</summary>
     private const int MostUncertain = 1_000;
 
     private readonly JsonRecords _records = new(file);
     private readonly FormatJudge _judge = new(format);
 
-    /// <summary>Whose rows there were so far.</summary>
+    /// <summary>The formats encountered so far.</summary>
     internal SortedSet<ImportFormat> Formats { get; } = [];
 
-    /// <summary>Whether the file says that there were more rows than it has.</summary>
+    /// <summary>Whether the file indicates that its export was truncated.</summary>
     internal bool HasMore => _records.HasMore;
 
-    /// <summary>Reads them one after the other.</summary>
-    /// <param name="cancellation">Ends it.</param>
-    /// <exception cref="InvalidDataException">The file holds something else, or can be read in two ways; what and where is said.</exception>
+    /// <summary>Reads the rows in order.</summary>
+    /// <param name="cancellation">Stops the enumeration.</param>
+    /// <exception cref="InvalidDataException">The file is malformed or ambiguous. The message says where.</exception>
     internal async IAsyncEnumerable<ImportedRow> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         var uncertain = new List<JsonRecord>();
@@ -85,7 +86,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         }
         catch (InvalidOperationException)
         {
-            // This is how the parser says that text has no meaning.
+            // The parser throws this for a string with invalid UTF-16.
             return new ImportedRow(record.Line, "", default) { Fault = "it has half a surrogate pair, which is no text" };
         }
     }

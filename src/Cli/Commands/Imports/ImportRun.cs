@@ -6,12 +6,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What an import is to do.</summary>
+/// <summary>The parameters of an import from a file.</summary>
 /// <param name="Table">The table that the rows go to; null for kv.</param>
-/// <param name="Prefix">Only rows whose key begins so.</param>
-/// <param name="To">What their keys begin with instead; null for the same.</param>
-/// <param name="KeepsExisting">Whether rows that are there stay as they are.</param>
-/// <param name="WithLeased">Whether rows that went away with a lease are written, to stay.</param>
+/// <param name="Prefix">Only rows whose key has this prefix are imported.</param>
+/// <param name="To">The prefix that replaces it; null keeps it.</param>
+/// <param name="KeepsExisting">Whether existing rows are left unchanged.</param>
+/// <param name="WithLeased">Whether rows that had a lease are imported as permanent rows.</param>
 /// <param name="SkipsRefused">Whether rows that can't be written are named and left out.</param>
 internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool KeepsExisting, bool WithLeased, bool SkipsRefused)
 {
@@ -20,13 +20,13 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     internal bool HasColumns => Table is not null and not "kv";
 
     /// <summary>
-    /// Whether a row is left out: it had a lease, and the file tells no time that a lease here can have.
+    /// Whether a row is skipped because it had a lease and the file has no usable remaining time for it.
     /// </summary>
     internal bool LeavesOut(ImportedRow row) =>
         row.IsLeased && !WithLeased && !(row.TimeLeft <= _longestLife);
 
-    /// <summary>How long a row lives from now on; null for ever.</summary>
-    /// <remarks>A node whose clock is behind lists a little more than the longest time that nodes take.</remarks>
+    /// <summary>Returns a row's time to live; null for no expiry.</summary>
+    /// <remarks>A node whose clock is behind may list slightly more than the maximum TTL that nodes accept.</remarks>
     internal TimeSpan? TimeToLiveOf(ImportedRow row)
     {
         if (row.IsLeased && WithLeased)
@@ -37,29 +37,29 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
         return row.IsListed && row.TimeLeft > _longestLife ? _longestLife : row.TimeLeft;
     }
 
-    /// <summary>What is known against a row; null when it can be tried.</summary>
+    /// <summary>Validates a row. Returns the error, or null.</summary>
     internal string? FaultOf(ImportedRow row) => row.Fault
         ?? (row.IsObject && !HasColumns ? "it has columns: --table says which table it goes to"
             : !row.IsObject && HasColumns ? $"it has no columns, and so can't go to the table {Table}"
             : row.Key.Length == 0 ? "its key is empty"
             : null);
 
-    /// <summary>Whether a row is among those that are meant. One whose key can't be read may be.</summary>
+    /// <summary>Whether a row matches the prefix. A row with an unreadable key counts as matching.</summary>
     internal bool Means(ImportedRow row) => row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
 
     internal string KeyOf(ImportedRow row) => To is null ? row.Key : To + row.Key[Prefix.Length..];
 }
 
-/// <summary>One import: what was written, and what was not. Only a file has a known total of rows.</summary>
+/// <summary>Runs one import and counts its results. The total number of rows is known only for a file.</summary>
 internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan, long? total)
 {
-    /// <summary>Nodes take no shorter time to live.</summary>
+    /// <summary>The minimum time to live that nodes accept.</summary>
     private static readonly TimeSpan _shortestLife = TimeSpan.FromMilliseconds(100);
 
     private readonly ProgressLine _progress = new(context.Terminal);
     private readonly RowImport _writer = new(context, client, plan);
 
-    // The later of two rows with one key counts: it waits until the earlier one is written.
+    // Of two rows with the same key the later one wins, so it waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _underWay = new(StringComparer.Ordinal);
 
     private long _tried;
@@ -74,13 +74,13 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _flagged;
     private volatile Stop? _stop;
 
-    /// <summary>Writes them, and says what came of it.</summary>
+    /// <summary>Writes the rows and prints a summary.</summary>
     internal async Task<int> WriteAsync(ImportReader reader, int atOnce)
     {
         Exception? broken = null;
         try
         {
-            // What is under way when one fails goes on to its end, so that it is counted.
+            // After a failure, writes in flight run to completion so that they are counted.
             await Parallel.ForEachAsync(
                 Chosen(reader),
                 new ParallelOptions { MaxDegreeOfParallelism = atOnce, CancellationToken = context.Cancellation },
@@ -114,7 +114,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         };
     }
 
-    /// <summary>The rows that are to be written, each when no other with its key is under way.</summary>
+    /// <summary>Yields the rows to write, each once no other write of its key is in flight.</summary>
     private async IAsyncEnumerable<Writing> Chosen(ImportReader reader, [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         await foreach (var row in reader.ReadAsync(cancellation))
@@ -214,7 +214,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
     }
 
-    /// <summary>Whether it is this row that can't be written, and others may be.</summary>
+    /// <summary>Whether a failure is specific to this row, so that others can still be written.</summary>
     private static bool IsOwnFault(Exception failure) => failure switch
     {
         ArgumentException => true,

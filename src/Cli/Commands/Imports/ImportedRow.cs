@@ -1,6 +1,6 @@
 namespace RaftCluster.Cli;
 
-/// <summary>A row as a file has it.</summary>
+/// <summary>A row as read from an import file.</summary>
 /// <param name="Line">The file's line on which it begins, from 1.</param>
 /// <param name="Key">Its key; empty when it has none that can be read.</param>
 /// <param name="Value">Its bytes, or its JSON object.</param>
@@ -9,21 +9,21 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// <summary>The value's media type; null for none.</summary>
     internal string? ContentType { get; init; }
 
-    /// <summary>Whether it went away with a lease where it comes from.</summary>
+    /// <summary>Whether the row was attached to a lease in its source.</summary>
     internal bool IsLeased { get; init; }
 
     /// <summary>How long it had left when it was listed; null when the file does not say.</summary>
     internal TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>Whether a listing printed it. Without <see cref="TimeLeft"/> it was to stay then.</summary>
+    /// <summary>Whether the row comes from a listing. Without <see cref="TimeLeft"/>, it then had no expiry.</summary>
     internal bool IsListed { get; init; }
 
-    /// <summary>Whether it is of a table, and no row of kv.</summary>
+    /// <summary>Whether the row belongs to a table with columns rather than to kv.</summary>
     internal bool IsObject { get; init; }
 
-    /// <summary>Whether it had flags of Consul's, for which rows here have no place.</summary>
+    /// <summary>Whether the row had Consul flags, which have no equivalent here.</summary>
     internal bool HasFlags { get; init; }
 
-    /// <summary>Why it can't be written; null when nothing is known against it.</summary>
+    /// <summary>Why the row can't be written; null if it is valid.</summary>
     internal string? Fault { get; init; }
 }

@@ -7,28 +7,28 @@ namespace RaftCluster.Cli;
 /// <summary>A JSON object of a file that may be a row.</summary>
 /// <param name="Value">The object.</param>
 /// <param name="Line">The line on which it begins, from 1.</param>
-/// <param name="Place">What it stands in.</param>
+/// <param name="Place">The JSON container that holds it.</param>
 internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordPlace Place);
 
-/// <summary>What a record stands in.</summary>
+/// <summary>The kind of JSON container that holds a record.</summary>
 internal enum RecordPlace
 {
-    /// <summary>The file itself, one after the other.</summary>
+    /// <summary>The top level of the file.</summary>
     File,
 
     /// <summary>An array.</summary>
     Array,
 
-    /// <summary>An answer of etcd: its <c>kvs</c>.</summary>
+    /// <summary>A response of etcd: its <c>kvs</c>.</summary>
     Etcd,
 
-    /// <summary>An answer of a node's HTTP API: its <c>items</c>.</summary>
+    /// <summary>A response of a node's HTTP API: its <c>items</c>.</summary>
     Node,
 }
 
 /// <summary>
-/// Finds the objects in a file that may be rows, wherever they stand: one after the other, in arrays, or in answers of etcd and of a node.
-/// It holds no more of the file than its longest record.
+/// Streams the JSON objects of a file that may be rows: at the top level, in arrays, or in responses of etcd and of a
+/// node. Its memory use is bounded by the largest record.
 /// </summary>
 internal sealed class JsonRecords(Stream file)
 {
@@ -40,7 +40,7 @@ internal sealed class JsonRecords(Stream file)
     private int _length;
     private bool _isEnd;
     private long _line = 1;
-    // What people add by hand, and nobody can misread.
+    // Tolerate harmless hand edits: trailing commas and comments.
     private JsonReaderState _state = new(new JsonReaderOptions { AllowMultipleValues = true, AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
 
     private enum Within
@@ -49,16 +49,18 @@ internal sealed class JsonRecords(Stream file)
         Etcd,
         Node,
 
-        /// <summary>The members of an answer.</summary>
+        /// <summary>The members of a response.</summary>
         Answer,
     }
 
-    /// <summary>Whether an answer says that there were more rows than it has.</summary>
+    /// <summary>Whether a response indicates that it was truncated.</summary>
     internal bool HasMore { get; private set; }
 
-    /// <summary>Reads them.</summary>
-    /// <param name="cancellation">Gives up.</param>
-    /// <exception cref="InvalidDataException">The file is no JSON, no UTF-8, or holds something else; where is said.</exception>
+    /// <summary>Reads the records in order.</summary>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="InvalidDataException">
+    /// The file is not JSON or UTF-8, or has other content. The message says where.
+    /// </exception>
     internal async IAsyncEnumerable<JsonRecord> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         while (true)
@@ -80,7 +82,7 @@ internal sealed class JsonRecords(Stream file)
     private async Task FillAsync(CancellationToken cancellation)
     {
         var held = _length - _begin;
-        // Of a long record as much again as is held: it is looked at a few times, and not with each piece that comes.
+        // For a large record, double the buffered data, so that it is reparsed only a few times.
         var least = held > FirstBuffer ? held : 1;
         var room = Math.Max(FirstBuffer, 2 * held);
         if (_buffer.Length < room)
@@ -95,7 +97,7 @@ internal sealed class JsonRecords(Stream file)
         _isEnd = count < least;
     }
 
-    /// <summary>The next record; null when it is not all here, or there is none any more.</summary>
+    /// <summary>Returns the next record; null if it is incomplete or there are no more.</summary>
     private JsonRecord? Take()
     {
         var reader = new Utf8JsonReader(_buffer.AsSpan(_begin, _length - _begin), _isEnd, _state);
@@ -139,10 +141,8 @@ internal sealed class JsonRecords(Stream file)
         }
     }
 
-    /// <summary>
-    /// Blanks the byte-order marks between two values, which files have that were put together of others.
-    /// </summary>
-    /// <returns>False when too little is here to tell.</returns>
+    /// <summary>Blanks the byte-order marks between values, which concatenated files have.</summary>
+    /// <returns>False if more data is needed.</returns>
     private bool PassMark(in Utf8JsonReader reader)
     {
         var rest = _buffer.AsSpan(_begin, _length - _begin)[(int)reader.BytesConsumed..];
@@ -202,8 +202,8 @@ internal sealed class JsonRecords(Stream file)
         return (true, new JsonRecord(value!.Value, line, place));
     }
 
-    /// <summary>Passes over a member of an answer, or enters it where the rows are in it.</summary>
-    /// <returns>Whether it was all here.</returns>
+    /// <summary>Skips a property of a response, or enters it if it contains the rows.</summary>
+    /// <returns>Whether the property was completely buffered.</returns>
     private bool TakeMember(ref Utf8JsonReader reader)
     {
         if (reader.TokenType == JsonTokenType.EndObject)
@@ -229,7 +229,7 @@ internal sealed class JsonRecords(Stream file)
         return reader.TrySkip();
     }
 
-    /// <summary>Whether an object holds rows rather than being one; null when too little of it is here to tell.</summary>
+    /// <summary>Whether an object contains rows rather than being one; null if more data is needed.</summary>
     private static bool? IsAnswer(Utf8JsonReader reader)
     {
         while (reader.Read())
@@ -255,7 +255,7 @@ internal sealed class JsonRecords(Stream file)
 
     private long LineOf(in Utf8JsonReader reader) => _line + _buffer.AsSpan(_begin, (int)reader.TokenStartIndex).Count((byte)'\n');
 
-    /// <summary>Goes on from here the next time.</summary>
+    /// <summary>Saves the reader's position for the next call.</summary>
     private void Keep(in Utf8JsonReader reader)
     {
         var consumed = (int)reader.BytesConsumed;

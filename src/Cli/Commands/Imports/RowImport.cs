@@ -2,10 +2,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Writes single rows of an import, each by the request that takes it.</summary>
+/// <summary>Writes one imported row, choosing the kind of request that can carry it.</summary>
 internal sealed class RowImport(CommandContext context, RaftClusterClient client, ImportPlan plan)
 {
-    /// <summary>Nodes take addresses of up to 16 KiB, and a byte of a key has up to three characters there.</summary>
+    /// <summary>Nodes accept URLs of up to 16 KiB, and each byte of a key takes up to three characters.</summary>
     private const int MaxAddressLength = 15 << 10;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
@@ -13,7 +13,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     private readonly Lazy<Task<TableDefinition?>> _table = new(
         () => client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation));
 
-    /// <summary>Writes a row. A listed one may be too long for a plain put, or have a key that was made.</summary>
+    /// <summary>
+    /// Writes a row. An exported row may be too large for a plain put, or have a generated key, and is then resent as
+    /// an import.
+    /// </summary>
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var left = plan.TimeToLiveOf(row);
@@ -57,7 +60,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             : PutInTransactionAsync(key, row, options);
     }
 
-    /// <summary>etcd's clients write keys that no address can carry.</summary>
+    /// <summary>etcd's clients write keys that no URL can carry.</summary>
     private async Task<PutResult> PutInTransactionAsync(string key, ImportedRow row, WriteOptions options)
     {
         var address = RowAddress.Kv(key);
@@ -69,8 +72,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             : new PutResult.Refused(CurrentRevision: null);
     }
 
-    /// <summary>Writes a row of a table, and again while too few copies confirm it and the timeout lasts.</summary>
-    /// <remarks>The node rejects a repeat that could replace the write of another client.</remarks>
+    /// <summary>Writes a row of a table, retrying until the timeout while too few replicas acknowledge it.</summary>
+    /// <remarks>The node rejects a retry that could replace the write of another client.</remarks>
     private async Task<PutResult> PutInTableAsync(
         string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
     {
@@ -89,7 +92,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             }
             catch (RaftClusterException) when (open is not null)
             {
-                // That the repeat failed says nothing of the attempt before it.
+                // A failed retry says nothing about the earlier attempt.
                 throw open;
             }
 
@@ -105,7 +108,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
         }
     }
 
-    /// <summary>A put that reaches few copies adds its difference to a sum, and so may count twice.</summary>
+    /// <summary>
+    /// Whether a put may be retried. A put that reaches too few replicas adds its difference to a sum, which could then
+    /// count twice.
+    /// </summary>
     private async Task<bool> IsRepeatSafeAsync()
     {
         try

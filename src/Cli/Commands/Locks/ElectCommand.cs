@@ -4,7 +4,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl elect</c>: runs a command while it leads; shows and follows who does.</summary>
+/// <summary>
+/// <c>raftctl elect</c>: runs a command while it is the elected leader, or shows and watches an election.
+/// </summary>
 internal static class ElectCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -79,7 +81,7 @@ internal static class ElectCommand
             }
             catch (OperationCanceledException)
             {
-                // Interrupted is how it ends.
+                // An interrupt is the normal way to end this command.
             }
 
             return ExitCodes.Ok;

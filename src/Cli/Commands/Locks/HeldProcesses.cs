@@ -4,15 +4,16 @@ using System.Text;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// A command that runs under a lock, with all that it has started: a shell that ends does not end what it runs. Found by whose children they
-/// are, and by a mark in their environment when their parents are gone, in whatever session they are.
+/// The processes of a command that runs under a lock, including everything it started, because killing a shell does not
+/// kill its children. They are found by parentage or, if their parent is gone, by a marker in their environment.
 /// </summary>
 /// <param name="command">The command's process id.</param>
 /// <param name="mark">The value of <see cref="Variable"/> in its processes, and in no others.</param>
 internal sealed class HeldProcesses(int command, string mark)
 {
     /// <summary>
-    /// The variable that marks the processes. A fence would not do: other clusters give the same ones.
+    /// The environment variable that marks the processes. A fence would not be unique, because other clusters issue the
+    /// same ones.
     /// </summary>
     internal const string Variable = "RAFT_HOLD";
 
@@ -21,14 +22,14 @@ internal sealed class HeldProcesses(int command, string mark)
     private readonly byte[] _mark = Encoding.UTF8.GetBytes($"{Variable}={mark}\0");
     private readonly HashSet<Entry> _told = [];
 
-    /// <summary>A process, told from a later one with its id by when it started.</summary>
+    /// <summary>A process. Its start time distinguishes it from a later one with the same id.</summary>
     private readonly record struct Entry(int Id, long Started);
 
     /// <summary>Sends a signal to all of them, parents first: a shell must not go on to its next line when its child is gone.</summary>
     internal void Signal(int signal)
     {
         var told = new HashSet<Entry>();
-        // What somebody started while the others were told is told too.
+        // Repeat, to catch processes that were started while the others were being signalled.
         for (var added = true; added;)
         {
             added = false;
@@ -42,10 +43,10 @@ internal sealed class HeldProcesses(int command, string mark)
         _told.UnionWith(told);
     }
 
-    /// <summary>Sends a signal to the command alone: what the signal means, it knows.</summary>
+    /// <summary>Sends a signal to the command only, which decides what it means.</summary>
     internal void SignalCommand(int signal) => Posix.Send(command, signal);
 
-    /// <summary>Waits until all that were told to end have, and kills what has not within its grace.</summary>
+    /// <summary>Waits for the signalled processes to exit, and kills those that outlast the grace period.</summary>
     internal async Task EndAsync(TimeSpan grace, TimeProvider time)
     {
         using var over = new CancellationTokenSource();
@@ -69,7 +70,7 @@ internal sealed class HeldProcesses(int command, string mark)
         return EndAsync(grace, time);
     }
 
-    /// <summary>Whether a process runs; one that ended and waits for its parent does not.</summary>
+    /// <summary>Whether a process is running. A zombie is not.</summary>
     internal static bool IsRunning(int process) => OperatingSystem.IsLinux() ? Read(process) is not null : Posix.Exists(process);
 
     private static bool IsAlive(Entry entry) => OperatingSystem.IsLinux() ? Read(entry.Id) is { } found && found.Entry == entry : Posix.Exists(entry.Id);
@@ -99,7 +100,7 @@ internal sealed class HeldProcesses(int command, string mark)
             .OfType<Look>()];
     }
 
-    /// <summary>As ps tells them, where there is no /proc.</summary>
+    /// <summary>Lists the processes with ps, on systems without /proc.</summary>
     private static List<Look> Listed()
     {
         using var list = Process.Start(new ProcessStartInfo("ps", ["-A", "-o", "pid=,ppid="]) { RedirectStandardOutput = true })!;

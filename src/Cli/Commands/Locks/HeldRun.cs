@@ -6,10 +6,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Runs a command for as long as a lock is held: stops it when the lock is lost, and passes on signals meanwhile.</summary>
+/// <summary>
+/// Runs a command while a lock is held. It forwards signals, and stops the command if the lock is lost.
+/// </summary>
 internal static class HeldRun
 {
-    /// <summary>Runs it, and gives up the hold.</summary>
+    /// <summary>Runs the command, and then releases the lock.</summary>
     /// <returns>Its exit code; <see cref="ExitCodes.LockLost"/> when it ran without the lock.</returns>
     internal static async Task<int> RunAsync(CommandContext context, Hold hold, HoldOptionsOf options)
     {
@@ -56,7 +58,7 @@ internal static class HeldRun
         using var watchdog = Watchdog.Start(context.Terminal, options.GraceOfOrphan(context.Parsed), mark);
         using var process = Process.Start(Start(context, hold, mark, options.Command(context.Parsed)))!;
         watchdog?.Watch(process.Id);
-        // Its end is awaited whatever this process is told: signals are passed on, and it decides what they mean.
+        // Always wait for the command to exit. Signals are forwarded, and the command decides what they mean.
         var exited = process.WaitForExitAsync(CancellationToken.None);
         var processes = new HeldProcesses(process.Id, mark);
         signals.PassTo(processes, exited);
@@ -74,8 +76,8 @@ internal static class HeldRun
     }
 
     /// <summary>
-    /// A command that a signal ended has left what it ran, which must not go on beside the next holder's. One that ends by itself may leave
-    /// something running on purpose.
+    /// Stops the children of a command that a signal killed, so that they don't run alongside the next holder's. A
+    /// command that exits normally may leave processes running on purpose.
     /// </summary>
     private static async Task EndRestAsync(Process process, HeldProcesses processes, int signal, TimeSpan grace, TimeProvider time)
     {
@@ -108,7 +110,7 @@ internal static class HeldRun
     {
         try
         {
-            // Also after Ctrl-C: the next one should not have to wait for the lock's end.
+            // Release even after Ctrl-C, so that the next waiter need not wait for the lock to expire.
             return await hold.Release(CancellationToken.None);
         }
         catch (RaftClusterException failed)
@@ -119,7 +121,7 @@ internal static class HeldRun
         }
     }
 
-    /// <summary>Standard output is the command's own, so this is said on standard error, and to programs alone.</summary>
+    /// <summary>Reports an event on standard error, with --json only. Standard output belongs to the command.</summary>
     private static Task SayAsync(CommandContext context, HoldLine line) => context.Json
         ? context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine))
         : Task.CompletedTask;

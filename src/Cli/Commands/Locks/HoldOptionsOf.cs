@@ -55,7 +55,7 @@ internal sealed class HoldOptionsOf
     internal TimeSpan Grace(ParseResult parsed) => parsed.GetValue(_grace);
 
     /// <summary>
-    /// The grace after raftctl was killed. The lock then lasts two thirds of its time to live at least.
+    /// The grace period after raftctl was killed. The lock then lasts for at least two thirds of its time to live.
     /// </summary>
     internal TimeSpan GraceOfOrphan(ParseResult parsed) =>
         TimeSpan.FromTicks(Math.Min(Grace(parsed).Ticks, parsed.GetValue(_ttl).Ticks / 3));

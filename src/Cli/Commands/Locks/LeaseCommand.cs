@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl lease</c>: leases, by hand.</summary>
+/// <summary><c>raftctl lease</c>: grants, lists, renews and revokes leases.</summary>
 internal static class LeaseCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
@@ -146,7 +146,7 @@ internal static class LeaseCommand
             }
             catch (OperationCanceledException)
             {
-                // Interrupted is how it ends.
+                // An interrupt is the normal way to end this command.
             }
 
             return ExitCodes.Ok;

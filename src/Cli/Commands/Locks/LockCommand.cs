@@ -58,12 +58,15 @@ internal static class LockCommand
         return command;
     }
 
-    /// <summary>Whether the locks are to be listed. A lock may be called so too, but then the command to run stands behind it.</summary>
+    /// <summary>
+    /// Whether the command line is <c>lock list</c>. A lock may also be named "list", but a command to run then follows
+    /// it.
+    /// </summary>
     internal static bool MeansList(ParseResult parsed) =>
         parsed.CommandResult is { Command: RunningCommand { Name: "lock" }, Tokens: [{ Value: "list" }] }
         && parsed.Tokens.All(word => word.Type != TokenType.DoubleDash);
 
-    /// <summary>The same words, with the subcommand that lists.</summary>
+    /// <summary>Rewrites the arguments to use the subcommand that lists locks.</summary>
     internal static string[] ForList(string[] words)
     {
         var at = Array.IndexOf(words, "list", Array.IndexOf(words, "lock"));

@@ -4,18 +4,20 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Waits for a lock, which may take for ever, and says so when no node can be reached meanwhile: a mistyped address must not look like a lock
-/// that somebody holds.
+/// Waits for a lock, possibly forever, and warns if no node is reachable meanwhile. A mistyped address must not look
+/// like a lock that is held.
 /// </summary>
 internal static class LockWait
 {
     private static readonly TimeSpan _firstLook = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _longest = TimeSpan.FromSeconds(30);
 
-    /// <summary>Waits for what is asked for.</summary>
-    /// <param name="context">The command. With a --timeout that was stated, it ends when no node was reached for so long.</param>
+    /// <summary>Runs the wait, and checks periodically that a node is reachable.</summary>
+    /// <param name="context">
+    /// The command. With an explicit --timeout, the wait fails once no node has been reachable for that long.
+    /// </param>
     /// <param name="client">The cluster.</param>
-    /// <param name="ask">Asks for it, for as long as it takes.</param>
+    /// <param name="ask">Starts the wait.</param>
     internal static async Task<T> RunAsync<T>(CommandContext context, RaftClusterClient client, Func<CancellationToken, Task<T>> ask)
     {
         var time = context.Terminal.Time;
@@ -59,7 +61,7 @@ internal static class LockWait
         {
             try
             {
-                // When this is interrupted, the wait ends by itself, and gives up its place in the queue first.
+                // Not cancellable: on an interrupt the wait ends by itself, after leaving the queue.
                 _ = await client.GetHealthAsync(node, _firstLook, CancellationToken.None);
                 return null;
             }

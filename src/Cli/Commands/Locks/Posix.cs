@@ -4,19 +4,22 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What the runtime does not offer: signals for other processes, who sits at the terminal, files that are surely on the disk.</summary>
+/// <summary>
+/// POSIX calls that .NET lacks: signalling other processes, checking the terminal's foreground group, and syncing
+/// folders.
+/// </summary>
 internal static partial class Posix
 {
     /// <summary>Asks a process politely to end.</summary>
     internal const int SIGTERM = 15;
 
-    /// <summary>Ends a process that does not.</summary>
+    /// <summary>Kills a process.</summary>
     internal const int SIGKILL = 9;
 
     private const int O_RDONLY = 0;
     private const int O_NOCTTY = 0x100;
 
-    /// <summary>What programs give a meaning of their own: SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM.</summary>
+    /// <summary>The signals that programs give their own meaning: SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM.</summary>
     internal static PosixSignal[] SignalsOfPrograms { get; } =
         OperatingSystem.IsWindows() ? []
         : OperatingSystem.IsMacOS() ? [PosixSignal.SIGQUIT, (PosixSignal)30, (PosixSignal)31, (PosixSignal)14]
@@ -33,15 +36,15 @@ internal static partial class Posix
         _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, null),
     };
 
-    /// <summary>Sends a signal. A process that is gone does not mind.</summary>
+    /// <summary>Sends a signal, ignoring a process that no longer exists.</summary>
     internal static void Send(int process, int signal) => _ = Kill(process, signal);
 
     /// <summary>Whether there is a process of this id.</summary>
     internal static bool Exists(int process) => Kill(process, 0) == 0;
 
     /// <summary>
-    /// Whether this process is in the foreground of a terminal. Ctrl-C then reaches it and all its children at once: to pass
-    /// it on would say it twice.
+    /// Whether this process is in a terminal's foreground. Ctrl-C then reaches its children directly, and forwarding it
+    /// would deliver it twice.
     /// </summary>
     internal static bool IsForeground()
     {
@@ -56,7 +59,7 @@ internal static partial class Posix
         return foreground;
     }
 
-    /// <summary>Brings the names in a folder to the disk.</summary>
+    /// <summary>Syncs a folder's entries to disk.</summary>
     /// <exception cref="IOException">The disk failed.</exception>
     internal static void SyncFolder(string folder)
     {

@@ -4,15 +4,15 @@ using System.CommandLine.Parsing;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// A command with a name, and behind <c>--</c> another program's command line. Without the two dashes a word of that could be
-/// taken for a subcommand or an option of this one.
+/// A command that takes a name and, after <c>--</c>, another program's command line. Without the dashes, that program's
+/// arguments could be mistaken for subcommands or options.
 /// </summary>
-/// <param name="name">What it is called.</param>
-/// <param name="description">What it does.</param>
-/// <param name="form">How it is written, for those who left the dashes out.</param>
+/// <param name="name">The command's name.</param>
+/// <param name="description">The help text.</param>
+/// <param name="form">The usage to show when the dashes are missing.</param>
 internal sealed class RunningCommand(string name, string description, string form) : Command(name, description)
 {
-    /// <summary>What is wrong when words of the other command line are not behind the dashes; null when nothing is.</summary>
+    /// <summary>Returns an error if the other program's arguments are not after the dashes; otherwise null.</summary>
     internal static string? FaultOf(ParseResult parsed)
     {
         for (SymbolResult? at = parsed.CommandResult; at is not null; at = at.Parent)
@@ -30,8 +30,8 @@ internal sealed class RunningCommand(string name, string description, string for
     }
 
     /// <summary>
-    /// What to say when the name was left out, and the first word of the other command line is taken for it. Scripts may have it so, and
-    /// agree with each other by it: it goes on meaning what it did.
+    /// Returns a warning if the name was omitted, so that the other command's first word is used as the name. It is not
+    /// an error, because scripts may rely on it.
     /// </summary>
     internal static string? AdviceOf(ParseResult parsed) =>
         parsed.CommandResult is { Command: RunningCommand running } found && found.Tokens.Count >= 2 && found.Tokens.Count == Behind(parsed.Tokens)

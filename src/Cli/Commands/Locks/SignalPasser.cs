@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Passes signals on to a command; those that come before it has begun, as soon as it has.</summary>
+/// <summary>Forwards signals to a command. Signals that arrive before it starts are forwarded once it does.</summary>
 internal sealed class SignalPasser : IDisposable
 {
     private readonly SignalRelay _relay;
@@ -16,7 +16,7 @@ internal sealed class SignalPasser : IDisposable
     {
         _relay = relay;
         _relay.Received += On;
-        // They would end this process, and leave the command alone with a lock that runs out.
+        // By default these would kill raftctl, and leave the command running with a lock that expires.
         _registrations = [.. Posix.SignalsOfPrograms.Select(signal => PosixSignalRegistration.Create(signal, caught =>
         {
             caught.Cancel = true;
@@ -24,12 +24,12 @@ internal sealed class SignalPasser : IDisposable
         }))];
     }
 
-    /// <summary>The number of the last signal that was passed on; 0 for none.</summary>
+    /// <summary>The number of the last signal that was forwarded; 0 for none.</summary>
     internal int Last { get; private set; }
 
-    /// <summary>The command runs.</summary>
-    /// <param name="processes">It, and what it starts.</param>
-    /// <param name="exited">Its end: from then on its id may be another's.</param>
+    /// <summary>Starts forwarding, once the command is running.</summary>
+    /// <param name="processes">The command and its children.</param>
+    /// <param name="exited">Completes when the command exits, after which its process id may be reused.</param>
     internal void PassTo(HeldProcesses processes, Task exited)
     {
         lock (_lock)

@@ -5,13 +5,13 @@ using System.Globalization;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Stops a command that runs under a lock when raftctl is killed, which nobody can catch. A shell waits at a pipe that
-/// only this process holds open. If the pipe closes without a last line, the shell runs raftctl again to stop the
-/// command.
+/// Stops a command that runs under a lock when raftctl is killedby a signal that it can't catch. A shell waits at a
+/// pipe that only this process holds open. If the pipe closes without a last line, the shell runs raftctl again to stop
+/// the command.
 /// </summary>
 internal sealed class Watchdog : IDisposable
 {
-    /// <summary>The first word of that run. It is no command for people.</summary>
+    /// <summary>The first argument of that run. It is not a command for users.</summary>
     internal const string Word = "--stop-held-command";
 
     // It outlives the signals that a terminal or a supervisor sends to the whole group.
@@ -24,9 +24,9 @@ internal sealed class Watchdog : IDisposable
     private Watchdog(Process shell) => _shell = shell;
 
     /// <summary>Starts one, before the command starts.</summary>
-    /// <param name="terminal">Knows how raftctl is run.</param>
+    /// <param name="terminal">Provides the command line that runs raftctl.</param>
     /// <param name="grace">How long the command may take to end.</param>
-    /// <param name="mark">What stands in the environment of the command's processes.</param>
+    /// <param name="mark">The marker in the environment of the command's processes.</param>
     /// <returns>Null where there is no shell.</returns>
     internal static Watchdog? Start(Terminal terminal, TimeSpan grace, string mark)
     {
@@ -49,7 +49,9 @@ internal sealed class Watchdog : IDisposable
     }
 
     /// <summary>Stops the command of a raftctl that was killed.</summary>
-    /// <param name="words">Those behind <see cref="Word"/>: the grace, the mark, and the command's process id.</param>
+    /// <param name="words">
+    /// The arguments after <see cref="Word"/>: the grace period, the marker, and the command's process id.
+    /// </param>
     /// <param name="time">The clock.</param>
     internal static async Task<int> StopAsync(string[] words, TimeProvider time)
     {
@@ -64,10 +66,12 @@ internal sealed class Watchdog : IDisposable
         return ExitCodes.Ok;
     }
 
-    /// <summary>The command has started.</summary>
+    /// <summary>Gives the watchdog the process id of the started command.</summary>
     internal void Watch(int command) => Tell(command.ToString(CultureInfo.InvariantCulture));
 
-    /// <summary>The command has ended: what it left running stays.</summary>
+    /// <summary>
+    /// Disarms the watchdog after the command has exited. Processes that it left running are not stopped.
+    /// </summary>
     public void Dispose()
     {
         // Two lines, for the first is still due if the command could not be started.
@@ -83,7 +87,7 @@ internal sealed class Watchdog : IDisposable
         }
         catch (IOException)
         {
-            // Somebody has killed the shell. The command goes on without it.
+            // The shell was killed. The command continues without a watchdog.
         }
     }
 }

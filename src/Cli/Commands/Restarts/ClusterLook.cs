@@ -4,8 +4,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>A member as the leader sees it, and as it sees itself.</summary>
-/// <param name="Listed">What the leader says.</param>
-/// <param name="Status">What it says itself; null when it can't be reached.</param>
+/// <param name="Listed">The leader's view of the member.</param>
+/// <param name="Status">The member's own status; null if it is unreachable.</param>
 internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
 {
     /// <summary>How many entries a node may lack and count as caught up.</summary>
@@ -15,7 +15,7 @@ internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
 
     internal bool IsVoter => Listed.Role == "voter";
 
-    /// <summary>What keeps it from taking its part; null when nothing does.</summary>
+    /// <summary>Why the member is unhealthy; null if it is healthy.</summary>
     internal string? Trouble => Status switch
     {
         null => $"{Id} can't be reached",
@@ -28,7 +28,7 @@ internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
     };
 }
 
-/// <summary>The cluster, looked at once.</summary>
+/// <summary>The state of all members at one moment.</summary>
 internal sealed record ClusterLook(ImmutableArray<MemberLook> Members, string? Leader)
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);

@@ -5,21 +5,24 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>One run of <c>raftctl rolling-restart</c>.</summary>
+/// <summary>
+/// One run of <c>raftctl rolling-restart</c>. For each node in turn, it checks that the cluster can spare it, drains
+/// it, restarts it, waits until it has caught up, and undrains it.
+/// </summary>
 /// <param name="context">The command.</param>
 /// <param name="client">The cluster.</param>
-/// <param name="exec">How a node is restarted; null when somebody else does it.</param>
+/// <param name="exec">The shell command that restarts a node; null if the operator does it.</param>
 /// <param name="within">How long a node may take until it is back.</param>
 /// <param name="skip">Nodes that are left as they are.</param>
 internal sealed class RollingRestart(
     CommandContext context, RaftClusterClient client, string? exec, TimeSpan within, IReadOnlyList<string> skip)
 {
-    /// <summary>What lasts no longer than this is no trouble: an election, a slow answer.</summary>
+    /// <summary>Problems shorter than this, such as an election or a slow response, are tolerated.</summary>
     private static readonly TimeSpan _passing = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How often a node is asked to leave leading, when nobody was elected in its place.</summary>
+    /// <summary>How often to try draining a node when no other leader was elected.</summary>
     private const int MostDrains = 5;
 
     private readonly List<string> _done = [.. skip];
@@ -94,7 +97,7 @@ internal sealed class RollingRestart(
         await UndrainAsync(id);
     }
 
-    /// <summary>The cluster as it is, when the node may be stopped.</summary>
+    /// <summary>Waits until the node may be stopped, and returns the cluster's state.</summary>
     private async Task<ClusterLook> CheckAsync(string id)
     {
         var begun = context.Terminal.Time.GetTimestamp();
@@ -124,7 +127,7 @@ internal sealed class RollingRestart(
         }
         catch (RaftClusterException refused) when (refused.Code == "leader-not-changed" && tries < MostDrains)
         {
-            // Nothing has happened. Who has only just come back may be too slow yet to be elected in time.
+            // Nothing has changed. A node that has only just restarted may be too slow to win the election in time.
             await PauseAsync();
             await DrainAsync(id, tries + 1);
         }
@@ -172,8 +175,10 @@ internal sealed class RollingRestart(
         }
     }
 
-    /// <summary>Undrains a node that nobody has stopped, as when the command names a service that is not there.</summary>
-    /// <returns>Whether it was so.</returns>
+    /// <summary>
+    /// Undrains a node that was never stopped, as when the command names a service that does not exist.
+    /// </summary>
+    /// <returns>Whether the node was still running and is now undrained.</returns>
     private async Task<bool> RunsOnAsync(MemberLook node)
     {
         try
@@ -193,7 +198,7 @@ internal sealed class RollingRestart(
         }
     }
 
-    /// <summary>Runs a command in the shell. What it says goes to standard error.</summary>
+    /// <summary>Runs a shell command, and sends its output to standard error.</summary>
     /// <returns>Its exit code, and its last line.</returns>
     private async Task<(int Code, string Said)> RunAsync(string command)
     {
@@ -268,7 +273,7 @@ internal sealed class RollingRestart(
         context.Json ? JsonSerializer.Serialize(line, CliJson.Readable.RestartLine) : words);
 }
 
-/// <summary>A rolling restart goes no further.</summary>
+/// <summary>Stops a rolling restart.</summary>
 internal sealed class RestartStoppedException(int exitCode, string message, string next = "") : Exception(message)
 {
     internal int ExitCode => exitCode;

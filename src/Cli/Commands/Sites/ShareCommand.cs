@@ -3,7 +3,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl table share</c> and <c>unshare</c>: whether several clusters write a table.</summary>
+/// <summary>
+/// The commands that control how a table is shared between sites: <c>share</c>, <c>unshare</c>, <c>join</c> and
+/// <c>home</c>.
+/// </summary>
 internal static class ShareCommand
 {
     internal static Command Share(Terminal terminal, GlobalOptions globals)
@@ -193,7 +196,7 @@ internal static class ShareCommand
                 $"raftctl: {table} has lost the merge rules of {string.Join(", ", rules)}: {advice}")
             : Task.CompletedTask;
 
-    /// <summary>What no beginning names stays where the table is.</summary>
+    /// <summary>Parses the homes. Keys that no prefix covers keep the local site as their home.</summary>
     private static Dictionary<string, string> HomesOf(IEnumerable<string> stated, string own)
     {
         var homes = new Dictionary<string, string>(StringComparer.Ordinal) { [""] = own };
@@ -220,9 +223,11 @@ internal static class ShareCommand
 
     /// <summary>What <c>table share</c> has found out before it changes the table.</summary>
     /// <param name="Table">The table's name.</param>
-    /// <param name="Before">Its definition; null when it is not there.</param>
+    /// <param name="Before">The table's definition; null if it does not exist.</param>
     /// <param name="Rule">The rule that the user asks for; null keeps the table's.</param>
-    /// <param name="RisksRows">Whether it has rows that were not shared, and <c>--add-sums</c> is not stated.</param>
+    /// <param name="RisksRows">
+    /// Whether it has rows that were not shared, and <c>--add-sums</c> is not specified.
+    /// </param>
     private sealed record Sharing(string Table, TableDefinition? Before, ConflictRule? Rule, bool RisksRows)
     {
         /// <summary>Whether its columns lose their merge rules.</summary>

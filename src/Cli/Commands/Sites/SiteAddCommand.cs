@@ -3,7 +3,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl site add</c>: tells two clusters of each other, and sees whether they get through.</summary>
+/// <summary>
+/// <c>raftctl site add</c>: links two clusters in both directions, and checks that they reach each other.
+/// </summary>
 internal static class SiteAddCommand
 {
     private const int Looks = 40;
@@ -45,7 +47,8 @@ internal static class SiteAddCommand
                 return refused;
             }
 
-            // An address that is no member's is a proxy's or a gateway's, and the members' own may be out of reach.
+            // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may then be
+            // unreachable.
             var members = await MembersAsync(other, context.Cancellation);
             await client.Sites.AddAsync(called, theirs.TrueForAll(members.Contains) ? theirs.Union(members) : theirs, context.Cancellation);
             await other.Sites.AddAsync(here.Name!, ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation), context.Cancellation);
@@ -61,7 +64,7 @@ internal static class SiteAddCommand
         return command;
     }
 
-    /// <summary>The usual hints name this cluster's options, which are not at fault.</summary>
+    /// <summary>Rewrites a failure of the other site, because the usual hints name this cluster's options.</summary>
     private static Failure OfOtherSite(RaftClusterException failed, string site)
     {
         var failure = Failure.Of(failed)!;
@@ -75,7 +78,7 @@ internal static class SiteAddCommand
         };
     }
 
-    /// <returns>The first text that is no address; null when all are.</returns>
+    /// <returns>The first invalid address; null if all are valid.</returns>
     private static string? Read(string[] stated, List<Uri> urls)
     {
         foreach (var text in stated.SelectMany(static text => text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).DefaultIfEmpty(text)))

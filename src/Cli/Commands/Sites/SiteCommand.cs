@@ -86,7 +86,7 @@ internal static class SiteCommand
         return sites.Items.Any(Differs) ? ExitCodes.ReplicasDiffer : ExitCodes.Ok;
     }
 
-    /// <summary>Reasons are sentences, so they stand below the columns.</summary>
+    /// <summary>Formats the sites as plain text. Reasons are sentences, so they go below the columns.</summary>
     internal static IEnumerable<string> Lines(SiteList sites)
     {
         string[][] rows = sites.Items.Count == 0 ? [] : [_headings, .. sites.Items.Select(Cells)];

@@ -13,7 +13,7 @@ internal static class SiteCompareCommand
 {
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>For so long a link may wait, or the other site may not begin.</summary>
+    /// <summary>How long a link may be stalled, or the other site may take to start.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -49,7 +49,7 @@ internal static class SiteCompareCommand
         return command;
     }
 
-    /// <summary>What a comparison that has ended found.</summary>
+    /// <summary>Formats the result of a finished comparison.</summary>
     internal static string LineOf(string name, SiteComparison found)
     {
         var (here, there) = (found.Here ?? new ComparedRows(), found.There ?? new ComparedRows());
@@ -82,7 +82,7 @@ internal static class SiteCompareCommand
         return more > 0 ? [.. named, $"{more} more"] : named;
     }
 
-    /// <summary>A site does not tell others why it waits. They see only that it takes nothing.</summary>
+    /// <summary>Guesses why the other site has not started. It does not report its reason to other sites.</summary>
     internal static string WhyNotBegun(long backlog) => "it has not begun its part"
         + (backlog > 0 ? $", and has yet to apply {backlog} of this site's revisions" : "")
         + ". Its disk may be low, or its link to this site may be down: 'raftctl site list' there says which";
@@ -107,7 +107,7 @@ internal static class SiteCompareCommand
 
             if (now.Round < round)
             {
-                // The leader changed before it had noted the request.
+                // The leader changed before it had recorded the request.
                 round = await client.Sites.CompareAsync(name, cancellation);
             }
 

@@ -3,7 +3,7 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Compares a subscription's definition as somebody states it with the one that the cluster has.</summary>
+/// <summary>Compares and merges a subscription definition from the command line with the stored one.</summary>
 internal static class DefinitionJson
 {
     /// <summary>What the node stores for a member that is left out.</summary>
@@ -13,7 +13,7 @@ internal static class DefinitionJson
          "push.timeout":"15s","push.concurrency":16,"push.most":1}
         """;
 
-    /// <summary>The members that stating a definition would change, such as <c>push.url</c>.</summary>
+    /// <summary>Returns the properties that the specified definition would change, such as <c>push.url</c>.</summary>
     internal static List<string> Differences(JsonObject stored, JsonObject stated)
     {
         var (before, after) = (Flatten(stored), Flatten(stated));
@@ -21,13 +21,13 @@ internal static class DefinitionJson
         return [.. names.Where(name => before.GetValueOrDefault(name) != after.GetValueOrDefault(name))];
     }
 
-    /// <summary>The stored definition with the stated members in place of its own. Headers are added.</summary>
+    /// <summary>Returns the stored definition, overridden by the specified properties. Headers are merged.</summary>
     internal static JsonObject Merge(JsonObject stored, JsonObject stated)
     {
         var merged = stored.DeepClone().AsObject();
         foreach (var (name, value) in stated)
         {
-            // The names of headers are the same in any case.
+            // Header names are case-insensitive.
             var known = merged.FirstOrDefault(member => member.Key.Equals(name, StringComparison.OrdinalIgnoreCase));
             merged[known.Key ?? name] =
                 known.Value is JsonObject inner && value is JsonObject more ? Merge(inner, more) : value?.DeepClone();
@@ -37,7 +37,7 @@ internal static class DefinitionJson
     }
 
     /// <summary>
-    /// Each member as a text that equal values share. Secrets and what only a creation reads are left out.
+    /// Normalizes each property to comparable text. Omits secrets and properties that apply only at creation.
     /// </summary>
     private static Dictionary<string, string> Flatten(JsonObject definition)
     {

@@ -4,7 +4,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl subscription</c>: changes for workers and webhooks.</summary>
+/// <summary>
+/// <c>raftctl subscription</c>: manages the subscriptions that deliver changes to workers and webhooks.
+/// </summary>
 internal static class SubscriptionCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>

@@ -11,7 +11,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class SubscriptionCreateCommand
 {
-    /// <summary>What an option's words become in JSON.</summary>
+    /// <summary>How an option's values are converted to JSON.</summary>
     private enum Shape
     {
         Text,
@@ -168,7 +168,7 @@ internal static class SubscriptionCreateCommand
         return headers;
     }
 
-    /// <summary>Standard output gets the secret alone, so that a script can keep it.</summary>
+    /// <summary>Prints only the secret to standard output, so that a script can capture it.</summary>
     private static async Task ReportAsync(CommandContext context, DefinedSubscription defined)
     {
         var (terminal, done) = (context.Terminal, $"{(defined.IsNew ? "made" : "stored")} subscription {defined.Name}");

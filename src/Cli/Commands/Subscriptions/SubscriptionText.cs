@@ -4,10 +4,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Subscriptions and dead letters as people read them.</summary>
+/// <summary>Formats subscriptions and dead letters for display.</summary>
 internal static class SubscriptionText
 {
-    /// <summary>A list shows so many characters of a key. Its JSON has all of them.</summary>
+    /// <summary>The maximum displayed length of a key. The JSON output has the complete key.</summary>
     private const int LongestKey = 100;
 
     internal static readonly string[] Headings = ["subscription", "state", ">behind", ">lag", ">dead", "rows", "to"];

@@ -4,7 +4,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Columns as people write them: <c>name:type</c>, <c>name:type?</c>, <c>name:type=default</c>.</summary>
+/// <summary>
+/// Parses and formats the command-line syntax of columns: <c>name:type</c>, <c>name:type?</c>,
+/// <c>name:type=default</c>.
+/// </summary>
 internal static class ColumnText
 {
     internal static Column Parse(ArgumentResult result, string text)
@@ -37,7 +40,10 @@ internal static class ColumnText
         { } json => $"={json.GetRawText()}",
     };
 
-    /// <summary>What is JSON is taken as it is, but for a column of text, where <c>7</c> means a text too.</summary>
+    /// <summary>
+    /// Converts a default to JSON. Valid JSON is used as it is, except in a string column, where <c>7</c> is a string
+    /// too.
+    /// </summary>
     private static string DefaultOf(ColumnType type, string value) =>
         IsJson(value) && (type is not ColumnType.Text || value.StartsWith('"') || value == "null" || IsConstant(value))
             ? value

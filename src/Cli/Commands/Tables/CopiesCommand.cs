@@ -5,10 +5,12 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl table copies</c> and <c>compare</c>: what each node has of a table without a leader.</summary>
+/// <summary>
+/// <c>raftctl table copies</c> and <c>compare</c>: show and repair the replicas of a table without a leader.
+/// </summary>
 internal static class CopiesCommand
 {
-    /// <summary>How long writes that are on their way get to reach the copies.</summary>
+    /// <summary>How long to let writes in flight reach the replicas before checking again.</summary>
     private static readonly TimeSpan _settling = TimeSpan.FromSeconds(2);
 
     internal static Command Show(Terminal terminal, GlobalOptions globals)
@@ -91,7 +93,10 @@ internal static class CopiesCommand
         return command;
     }
 
-    /// <summary>Says that copies differ. It is a failure only if neither writes nor a sweep can explain it.</summary>
+    /// <summary>
+    /// Reports replicas that differ. That is a failure only if neither ongoing writes nor a tombstone sweep can explain
+    /// it.
+    /// </summary>
     private static async Task<int> JudgeAsync(
         Terminal terminal, string table, IReadOnlyList<TableCopy> before, IReadOnlyList<TableCopy> now)
     {
@@ -115,7 +120,9 @@ internal static class CopiesCommand
         return code;
     }
 
-    /// <summary>Whether the copies that answer differ in something. The members of a placed table always do.</summary>
+    /// <summary>
+    /// Whether the responding replicas differ in a property. Replicas of a placed table always do, and are ignored.
+    /// </summary>
     private static bool Differ<T>(IReadOnlyList<TableCopy> copies, Func<TableCopy, T> part) =>
         copies.Where(static copy => copy is { Answers: true, Strays: null }).DistinctBy(part).Count() > 1;
 

@@ -4,14 +4,16 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The value of <c>--leaderless</c>, as <c>w=1,r=1,sloppy</c>: a change of a table's terms.</summary>
+/// <summary>
+/// The value of <c>--leaderless</c>, such as <c>w=1,r=1,sloppy</c>: a change to a table's leaderless settings.
+/// </summary>
 internal sealed class LeaderlessTerms
 {
     private readonly Dictionary<string, Func<LeaderlessOptions, LeaderlessOptions>> _changes = [];
 
     /// <summary>
-    /// Whether the quorums are stated in full: by both numbers, or by the option alone, which means majorities. Only
-    /// then does a table stop being sloppy unasked, because a sloppy one would not hold those quorums.
+    /// Whether the quorums are fully specified, by both numbers or by the bare option, which means majorities. Only
+    /// then is sloppy turned off implicitly, because a sloppy table would not guarantee those quorums.
     /// </summary>
     private bool StatesQuorums => _changes.Count == 0 || (_changes.ContainsKey("w") && _changes.ContainsKey("r"));
 
@@ -38,14 +40,17 @@ internal sealed class LeaderlessTerms
         return terms;
     }
 
-    /// <summary>The table's terms after this change.</summary>
+    /// <summary>Returns the table's settings after this change.</summary>
     internal LeaderlessOptions ApplyTo(LeaderlessOptions found)
     {
         var start = StatesQuorums ? found with { W = null, R = null, Sloppy = null } : found;
         return _changes.Values.Aggregate(start, static (options, change) => change(options));
     }
 
-    /// <summary>The quorums that a table keeps although this change states another one, as the option has them.</summary>
+    /// <summary>
+    /// Returns the quorum settings that a table keeps although this change specifies another one, in the option's
+    /// syntax.
+    /// </summary>
     internal IEnumerable<string> KeptOf(LeaderlessOptions found)
     {
         if (StatesQuorums || !(_changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy")))

@@ -10,10 +10,10 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
 
     private volatile Share? _share;
 
-    /// <summary>Whether the member is given up if it does not respond.</summary>
+    /// <summary>Whether to remove the member even if it does not respond.</summary>
     internal bool IsDead { get; init; }
 
-    /// <summary>Asks again for as long as the moves get on, unless the command states a timeout.</summary>
+    /// <summary>Retries the removal while the moves make progress, unless the user specified a timeout.</summary>
     internal async Task<MembershipInfo> RunAsync()
     {
         try
@@ -23,7 +23,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
             && _share is { WaitsFor: [_, ..] } blocked)
         {
-            // The leader is there, and the time ran out in one more attempt that waited for these members.
+            // The leader is reachable, and the last attempt timed out waiting for these members.
             throw new RaftClusterException(
                 $"the removal of {id} waits for {string.Join(", ", blocked.WaitsFor)}: "
                 + string.Join("; ", blocked.Warnings),
@@ -34,7 +34,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
             && _share is { } share && !context.Json)
         {
-            // The time ran out in an attempt, so the refusals before it are not shown.
+            // The timeout hit during an attempt, so the error does not show the earlier rejections.
             await context.Terminal.Error.WriteLineAsync(share.Held == 0
                 ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
                 : string.Create(
@@ -75,7 +75,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             catch (RaftClusterException failed) when (!context.IsTimeoutStated
                 && failed is OutcomeUnknownException or ClusterUnavailableException or { Code: "change-in-progress" })
             {
-                // The client repeats a refused removal, so its last attempt may end in any of these ways.
+                // The client retries a rejected removal, so its last attempt may end in any of these ways.
                 await LookAsync();
                 if (_share is not { } now || now.IsStuckSince(before))
                 {
@@ -101,15 +101,20 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         }
         catch (RaftClusterException)
         {
-            // The removal's own answer says what is wrong.
+            // The removal's own response says what is wrong.
             _share = null;
         }
     }
 
-    /// <summary>How many partitions a member without a weight holds, and whether their tables have moves.</summary>
+    /// <summary>
+    /// The progress of the removal: how many partitions the member still stores, and whether any are moving.
+    /// </summary>
     private sealed record Share(int Held, bool Moves, string[] WaitsFor, string[] Warnings)
     {
-        /// <summary>Handing the last rows over takes as long as the moves did, unless a member can't take them.</summary>
+        /// <summary>
+        /// Whether the removal has made no progress. The final hand-off may take as long as the moves did, so it counts
+        /// as stuck only if it keeps waiting for the same member.
+        /// </summary>
         public bool IsStuckSince(Share? before)
         {
             if (before is null || Moves)

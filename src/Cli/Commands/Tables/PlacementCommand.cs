@@ -113,7 +113,8 @@ internal static class PlacementCommand
     }
 
     /// <summary>
-    /// A log gets a line of how it stands. A terminal shows that already, and gets each warning once.
+    /// Reports progress while waiting. A log gets a status line. A terminal already shows that, and gets each warning
+    /// once.
     /// </summary>
     private static async Task TellAsync(
         Terminal terminal, ProgressLine progress, TablePlacement placement, HashSet<string> warned)

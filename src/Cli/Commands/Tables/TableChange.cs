@@ -2,25 +2,28 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Changes what is stated of a table's definition, and leaves the rest as it is.</summary>
+/// <summary>Changes parts of a table's definition with an optimistic read-modify-write.</summary>
 internal static class TableChange
 {
-    /// <summary>So many others may change the definition meanwhile.</summary>
+    /// <summary>The maximum number of attempts when other clients change the definition concurrently.</summary>
     private const int MostTries = 20;
 
-    /// <summary>Reads the definition, changes it, and writes it back if it is still what was read; otherwise once more.</summary>
+    /// <summary>Reads the definition, changes it, and writes it back if it is unchanged. Otherwise retries.</summary>
     /// <param name="client">The cluster.</param>
-    /// <param name="table">The table, which is made when it is not there.</param>
-    /// <param name="change">What is stated.</param>
-    /// <param name="options">How it is written. Its condition is one on what is read first, and each try has a key of its own.</param>
-    /// <param name="cancellation">Gives up.</param>
+    /// <param name="table">The table, which is created if it does not exist.</param>
+    /// <param name="change">Applies the changes.</param>
+    /// <param name="options">
+    /// The write options. Their precondition is checked against the definition that was read, and each attempt gets a
+    /// new idempotency key.
+    /// </param>
+    /// <param name="cancellation">Cancels the call.</param>
     internal static async Task<DefineResult> ApplyAsync(
         RaftClusterClient client, string table, Func<TableDefinition, TableDefinition> change, WriteOptions options, CancellationToken cancellation)
     {
         for (var tries = 1; ; tries++)
         {
             var found = await client.Tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
-            // None for a table that is not there, and for kv, which always is, before it has a quota.
+            // Null for a missing table, and for kv until it has a quota.
             var revision = found?.Revision;
             if (!Holds(options.When, revision))
             {
@@ -40,7 +43,7 @@ internal static class TableChange
         }
     }
 
-    /// <summary>Whether what <c>--if-match</c> asks for is so.</summary>
+    /// <summary>Whether the <c>--if-match</c> condition holds.</summary>
     private static bool Holds(Precondition asked, long? revision) =>
         asked == Precondition.None
         || (revision is { } at && (asked == Precondition.Exists || asked == Precondition.AtRevision(at)));

@@ -8,7 +8,7 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl table</c>: tables, made, shown and dropped.</summary>
+/// <summary><c>raftctl table</c>: creates, shows and drops tables.</summary>
 internal static class TableCommand
 {
     private const string IsThere = "it is there already: add --or-change to change it";
@@ -129,7 +129,7 @@ internal static class TableCommand
                     context, table, await client.Tables.DefineAsync(table, Stated(new TableDefinition()), options, context.Cancellation));
             }
 
-            // What a change does depends on what is there, so no key stands for it.
+            // The request depends on the current definition, so no single idempotency key identifies it.
             context.IdempotencyKey = null;
             string[] kept = [];
             var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
@@ -151,14 +151,16 @@ internal static class TableCommand
     }
 
     /// <summary>
-    /// A column with what --column can't state: how the table merges it, and what newer nodes know of it.
+    /// Preserves what --column can't express: the column's merge rule, and properties that only newer nodes know.
     /// </summary>
     private static Column WithUnstated(Column stated, TableDefinition found) =>
         found.Columns?.FirstOrDefault(column => column.Name == stated.Name) is { } there
             ? stated with { Merge = there.Merge, OtherMembers = there.OtherMembers }
             : stated;
 
-    /// <summary>Without what 'table get' and a node say of a table beside its definition, so that what they print can be changed and handed back.</summary>
+    /// <summary>
+    /// Removes the status properties that 'table get' prints, so that its output can be edited and passed back.
+    /// </summary>
     private static byte[] WithoutReport(byte[] json)
     {
         var definition = JsonNode.Parse(json)!.AsObject();
@@ -281,6 +283,6 @@ internal static class TableCommand
                 ? string.Create(CultureInfo.InvariantCulture, $"the table '{table}' was last defined at revision {revision}: {why}")
                 : $"the table '{table}' is not defined: nothing changed"));
 
-    /// <summary>A limit that was stated: null for none.</summary>
+    /// <summary>A limit from the command line; its value is null for "none".</summary>
     private readonly record struct Limit(long? Most);
 }

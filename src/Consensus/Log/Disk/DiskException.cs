@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
-/// <summary>The disk reported an error. What is on it now is anyone's guess, so nothing is tried again.</summary>
+/// <summary>The disk reported an error. Its content is now unknown, so the operation is never retried.</summary>
 internal sealed class DiskException : IOException
 {
     private const int OutOfSpace = 28;
@@ -22,10 +22,10 @@ internal sealed class DiskException : IOException
         LacksFiles = !OperatingSystem.IsWindows() && error is (FilesOfSystem or FilesOfProcess);
     }
 
-    /// <summary>Whether there is no room left, rather than something broken.</summary>
+    /// <summary>Whether the disk is full, rather than broken.</summary>
     public bool IsFull { get; }
 
-    /// <summary>Whether the disk is well, and no more files may be open.</summary>
+    /// <summary>Whether the limit of open files was reached. The disk itself is healthy.</summary>
     public bool LacksFiles { get; }
 
     /// <summary>From an error number of the C library.</summary>

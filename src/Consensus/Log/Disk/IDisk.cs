@@ -14,8 +14,8 @@ internal enum DiskOpen
 }
 
 /// <summary>
-/// Everything the log asks of a disk, so that tests can put one beneath it which forgets, tears and fails. Every
-/// member throws <see cref="DiskException"/> when the system reports an error; none retries.
+/// All disk operations of the log, behind an interface so that tests can substitute a disk that loses writes, tears
+/// them and fails. Every member throws <see cref="DiskException"/> when the system reports an error; none retries.
 /// </summary>
 internal interface IDisk
 {
@@ -40,7 +40,7 @@ internal interface IDisk
     /// <summary>Removes a file. Durable only after <see cref="SyncFolder"/>.</summary>
     void Delete(string path);
 
-    /// <summary>Puts the names in <paramref name="folder"/> on the disk.</summary>
+    /// <summary>Makes the directory entries of <paramref name="folder"/> durable.</summary>
     void SyncFolder(string folder);
 }
 
@@ -63,10 +63,12 @@ internal interface IDiskFile : IDisposable
     /// <summary>Returns when all that was written, and the length, is on the disk.</summary>
     void Sync();
 
-    /// <summary>Makes the file at least <paramref name="length"/> bytes long and reserves the room where the file system can.</summary>
+    /// <summary>
+    /// Makes the file at least <paramref name="length"/> bytes long and reserves the space where the file system can.
+    /// </summary>
     void Allocate(long length);
 
-    /// <summary>Cuts the file to <paramref name="length"/>, or lengthens it with zeros.</summary>
+    /// <summary>Truncates the file to <paramref name="length"/>, or lengthens it with zeros.</summary>
     void SetLength(long length);
 
     /// <summary>Renames the file while it is open. Durable only after <see cref="IDisk.SyncFolder"/>.</summary>

@@ -3,13 +3,13 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
-/// <summary>The calls that .NET has not, or whose errors it swallows.</summary>
+/// <summary>The calls of the C library that .NET lacks, or whose errors it swallows.</summary>
 internal static partial class LibC
 {
     public const int Interrupted = 4;
     public const int InvalidArgument = 22;
 
-    /// <summary>EOPNOTSUPP: the file system can't reserve room.</summary>
+    /// <summary>EOPNOTSUPP: the file system can't reserve space.</summary>
     public static int NotSupported => OperatingSystem.IsLinux() ? 95 : 102;
 
     [LibraryImport("libc", EntryPoint = "posix_fallocate")]

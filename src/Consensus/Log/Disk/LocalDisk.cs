@@ -50,7 +50,8 @@ internal sealed class LocalDisk : IDisk
     {
         var mode = how == DiskOpen.Create ? FileMode.OpenOrCreate : FileMode.Open;
         var access = how == DiskOpen.Read ? FileAccess.Read : FileAccess.ReadWrite;
-        // Sharing everything takes no lock: one process a folder is the node's own lock file, and tools may read along.
+        // Share everything and take no lock. The node's lock file ensures one process per folder, and tools may read
+        // meanwhile.
         const FileShare sharing = FileShare.ReadWrite | FileShare.Delete;
         return new LocalFile(path, Guard("opening", path, () => File.OpenHandle(path, mode, access, sharing)));
     }

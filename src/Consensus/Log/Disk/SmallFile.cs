@@ -8,8 +8,10 @@ internal static class SmallFile
 {
     private const string Aside = ".new";
 
-    /// <summary>Takes the place of a file, durably: after a crash at any moment the old content or the new one is there, whole.</summary>
-    /// <exception cref="DiskException">The disk failed: either counts.</exception>
+    /// <summary>
+    /// Replaces a file atomically and durably: after a crash at any moment, it has the complete old or new content.
+    /// </summary>
+    /// <exception cref="DiskException">The disk failed. The file may have either content.</exception>
     public static void Replace(IDisk disk, string path, ReadOnlySpan<byte> content)
     {
         using (var file = disk.Open(path + Aside, DiskOpen.Create))

@@ -9,21 +9,22 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Tells who asks, by the token that a request shows: <c>Authorization: Bearer NAME.SECRET</c>, or by a certificate that names one. Each node decides by its own copy of the
-/// tokens; one that it does not know may be newer than that, so it asks the leader how far it should be before it refuses.
+/// Identifies the caller of a request by its token (<c>Authorization: Bearer NAME.SECRET</c>), or by a client
+/// certificate that names a token. Each node checks its local replica of the tokens. An unknown token may be newer than
+/// that replica, so the node catches up with the leader before it rejects one.
 /// </summary>
-/// <param name="admins">The tokens that hold whatever the rows are.</param>
+/// <param name="admins">The administrators' tokens from the file, which are valid whatever the rows say.</param>
 /// <param name="store">The rows.</param>
-/// <param name="gate">Tells whether they are the newest.</param>
+/// <param name="gate">Waits until the local rows are up to date.</param>
 /// <param name="time">The clock.</param>
-/// <param name="cluster">Has the clock by which tokens end.</param>
+/// <param name="cluster">Provides the clock by which tokens expire.</param>
 internal sealed class Authenticator(
     AdminTokens admins, IStateMachine store, ReadGate gate, TimeProvider time, IClusterStatus cluster)
 {
     private const string Scheme = "Bearer ";
     private const int MaximumCached = 20_000;
 
-    /// <summary>How the tokens of the file are called: they have no names of their own, and no other token may have this one.</summary>
+    /// <summary>The name shared by all tokens from the administrators' file. No other token may have it.</summary>
     public const string NameOfFile = "admin-token-file";
 
     private static readonly Caller _admin = new(NameOfFile, Right.Admin, []);
@@ -31,7 +32,10 @@ internal sealed class Authenticator(
     private static readonly Problem _unknown =
         new(ProblemCode.Unauthenticated, "the token is not known: it was revoked, or never made", "Authorization");
 
-    /// <summary>What a request is told that was let in, and would not be any more.</summary>
+    /// <summary>
+    /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost
+    /// rights.
+    /// </summary>
     public static Problem Over { get; } = new(
         ProblemCode.Unauthenticated,
         "the token is not known any more, has ended, or is for less than this",
@@ -41,14 +45,24 @@ internal sealed class Authenticator(
 
     private readonly ConcurrentDictionary<string, Known> _read = new(StringComparer.Ordinal);
 
-    /// <summary>Who asks, as this node knows now; null for nobody that it knows.</summary>
-    public Caller? Find(in Credentials shown) =>
-        shown.Name is not { } name ? Find(shown.Authorization)
-        : TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasEnded(row) ? caller
-        : null;
+    /// <summary>
+    /// Identifies the caller from the local rows, without waiting. Returns null if the credentials are unknown or
+    /// expired.
+    /// </summary>
+    public Caller? Find(in Credentials shown)
+    {
+        if (shown.Name is not { } name)
+        {
+            return Find(shown.Authorization);
+        }
 
-    /// <summary>Who asks, after this node has seen what was written before the request came.</summary>
-    /// <returns>Nobody, and why.</returns>
+        return TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasEnded(row) ? caller : null;
+    }
+
+    /// <summary>
+    /// Identifies the caller after this node has applied everything that was written before the request arrived.
+    /// </summary>
+    /// <returns>The caller, or the reason why there is none.</returns>
     public async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestAsync(Credentials shown)
     {
         if (shown.Name is not { } name)
@@ -93,7 +107,7 @@ internal sealed class Authenticator(
         var token = authorization[Scheme.Length..].Trim();
         if (NameIn(token) is not { } name)
         {
-            // No other node could know more: it is not one of those that are made.
+            // The token has no name, so it is not stored in the cluster and catching up would not help.
             return (null, _unknown);
         }
 
@@ -107,13 +121,13 @@ internal sealed class Authenticator(
             return (caller, null);
         }
 
-        // Only who has the secret learns of the end date.
+        // Only a client that has the secret is told that the token has expired.
         return Read(name) is var (row, _) && HasEnded(row) && row.Has(token.AsSpan(name.Length + 1))
             ? (null, Ended(row))
             : (null, _unknown);
     }
 
-    /// <summary>Whether a token's end date has come.</summary>
+    /// <summary>Whether a token has expired.</summary>
     public bool HasEnded(TokenRow row) => row.Expires is { } end && cluster.Clock.GetUtcNow() >= end;
 
     private static Problem Ended(TokenRow row) => new(
@@ -121,8 +135,8 @@ internal sealed class Authenticator(
         string.Create(CultureInfo.InvariantCulture, $"the token expired at {row.Expires!.Value.UtcDateTime:s}Z"),
         "Authorization");
 
-    /// <summary>Waits until this node has all tokens that were made before.</summary>
-    /// <returns>Why it can't tell; null when it has.</returns>
+    /// <summary>Waits until this node has every token that was created before this call.</summary>
+    /// <returns>An error if no leader confirms that in time; otherwise null.</returns>
     private async ValueTask<Problem?> ConfirmAsync()
     {
         using var expiry = new CancellationTokenSource(_timeLimit, time);
@@ -133,7 +147,7 @@ internal sealed class Authenticator(
         };
     }
 
-    /// <summary>The name that a token begins with; null when it is none of those that have one.</summary>
+    /// <summary>The NAME of a token of the form NAME.SECRET; null for any other token.</summary>
     private static string? NameIn(ReadOnlySpan<char> token) =>
         token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && TokenName.IsValid(name) ? name : null;
 
@@ -152,7 +166,7 @@ internal sealed class Authenticator(
         {
             if (known is null && _read.Count >= MaximumCached)
             {
-                // Otherwise it would keep every token that ever was.
+                // Otherwise the cache would retain every token that ever existed.
                 _read.Clear();
             }
 
@@ -162,16 +176,14 @@ internal sealed class Authenticator(
         return (known.Row, known.Caller);
     }
 
-    /// <summary>
-    /// A token as it was read last, with the revision of each of its roles: 0 for one that was deleted.
-    /// </summary>
+    /// <summary>A cached token, with the revision of each of its roles (0 for a deleted role).</summary>
     private sealed record Known(long Revision, TokenRow Row, long[] RoleRevisions, Caller Caller)
     {
         public static Known Of(string name, Row stored, IRowReader rows)
         {
             var token = TokenRow.Read(stored.Value);
 
-            // An earlier version let somebody take the name of the file.
+            // A stored token may have the reserved name, because earlier versions allowed that.
             var caller = new Caller(name == NameOfFile ? $"{SystemTables.Tokens}/{name}" : name, token.Right, token.On)
             {
                 Expires = token.Expires,

@@ -6,58 +6,69 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Who asks, as its token says.</summary>
+/// <summary>
+/// The authenticated sender of a request, with the rights that its token and its roles give it. A limited caller has
+/// access only to the rows in its scopes. The <c>Require</c> methods return the error to respond with, or null if
+/// access is allowed.
+/// </summary>
 /// <param name="Name">The token's name.</param>
 /// <param name="Right">What it may do.</param>
-/// <param name="On">The rows that it is limited to; none for all.</param>
+/// <param name="On">The scopes that it is limited to; empty for all rows.</param>
 internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On)
 {
     /// <summary>
-    /// Whose outcomes it shares, where its limits may change between two tries; null when the limits say so.
+    /// The namespace of its idempotency keys, for a caller whose scopes may change between two attempts. If null, the
+    /// namespace is derived from the scopes.
     /// </summary>
     public string? OutcomeOwner { get; init; }
 
-    /// <summary>When its token ends; null for never.</summary>
+    /// <summary>When its token expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 
     /// <summary>The rows that it is limited to, if it <see cref="IsLimited"/>.</summary>
     public ImmutableArray<Scope> On { get; private init; } = On;
 
-    /// <summary>Whether it is for some rows alone. These may be none.</summary>
+    /// <summary>Whether it has access only to the rows in <see cref="On"/>, which may be empty.</summary>
     public bool IsLimited { get; private init; } = !On.IsEmpty;
 
-    /// <summary>The token without its roles; null when it has none that add to it.</summary>
+    /// <summary>The caller with only the token's rights, without its roles; null when no role adds to them.</summary>
     public Caller? Own { get; init; }
 
     /// <summary>
-    /// Where its roles let it read. <see cref="On"/> has only the rows that it may both read and write, so a check that
-    /// does not ask for less grants too little, and never too much.
+    /// The caller with the rows that its roles let it read. <see cref="On"/> has only the rows that it may both read
+    /// and write, so a check that forgets to use this grants too little, never too much.
     /// </summary>
     public Caller? Reader { get; init; }
 
-    /// <summary>Where its roles let it write, if the request shows nothing of the rows.</summary>
+    /// <summary>
+    /// The caller with the rows that its roles let it write, for requests that reveal nothing about the rows.
+    /// </summary>
     public Caller? Writer { get; init; }
 
-    /// <summary>Whether some of its rights are for some rows alone.</summary>
+    /// <summary>Whether any of its rights is limited to some rows.</summary>
     public bool HasLimits => IsLimited || Own is not null;
 
-    /// <summary>The same caller with a right for some rows alone. Without any scope it has no rows.</summary>
+    /// <summary>
+    /// The same caller with a right that is limited to the given scopes. With no scopes it has access to no rows.
+    /// </summary>
     public Caller LimitedTo(Right right, ImmutableArray<Scope> scopes) =>
         this with { Right = right, On = scopes, IsLimited = true };
 
     /// <summary>The caller in a request that only reads.</summary>
     public Caller AsReader() => Reader ?? this;
 
-    /// <summary>The caller in a write that shows nothing of the rows.</summary>
+    /// <summary>The caller in a write that reveals nothing about the rows.</summary>
     public Caller AsWriter() => Writer ?? this;
 
-    /// <summary>Refuses what is beyond the token's right.</summary>
+    /// <summary>Requires at least the given right.</summary>
     public Problem? Require(Right right) => Right >= right
         ? null
         : Right == Right.Site ? new Problem(ProblemCode.Forbidden, $"the token '{Name}' opens only the tables that are shared with a site called {Name}")
         : new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}");
 
-    /// <summary>Refuses to make a token, or to add to one, by which its holder would outlast the end date.</summary>
+    /// <summary>
+    /// Requires that a token which this caller creates or extends expires no later than the caller's own.
+    /// </summary>
     public Problem? RequireNoLonger(TokenRow token) => Expires is not { } end || token.Expires <= end
         ? null
         : new Problem(
@@ -67,13 +78,13 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
                 $"the token '{Name}' ends at {end.UtcDateTime:s}Z, so it makes only tokens that end by then"),
             "expires");
 
-    /// <summary>Refuses rows that it is not for.</summary>
+    /// <summary>Requires access to a range of keys.</summary>
     public Problem? Require(string table, KeyRange keys) => IsFor(table, keys) ? null : BeyondRows(table);
 
-    /// <summary>Refuses a row that it is not for.</summary>
+    /// <summary>Requires access to a row.</summary>
     public Problem? Require(string table, ReadOnlyMemory<byte> key) => IsFor(table, key) ? null : BeyondRows(table);
 
-    /// <summary>Refuses keys that it may not read or write as a request would.</summary>
+    /// <summary>Requires the right to read or write the keys that a request touches.</summary>
     public Problem? Require(TouchedKeys keys)
     {
         var caller = keys.Writes ? this : AsReader();
@@ -83,10 +94,10 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
                 : caller.Require(keys.Table, keys.Start));
     }
 
-    /// <summary>Whether it is for all rows that another token is limited to.</summary>
+    /// <summary>Whether it has access to every row of a scope.</summary>
     public bool IsFor(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
 
-    /// <summary>Whether it is for a row.</summary>
+    /// <summary>Whether it has access to a row.</summary>
     public bool IsFor(string table, ReadOnlyMemory<byte> key)
     {
         // Each put and get comes here, and a lambda would allocate.
@@ -102,12 +113,12 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     }
 
     /// <summary>
-    /// The name under which the outcome of a request is kept. Tokens for some rows share no names with others, who could otherwise have
-    /// theirs taken from them; what a retry shows may be another token for the same rows. Roles have no part in the
-    /// name, because one may be edited between a write and its retry.
+    /// The key under which a request's outcome is stored. A limited token gets its own namespace, so that it can't use
+    /// up other callers' keys. The namespace depends on the scopes and not on the name, because a retry may carry
+    /// another token for the same rows. Roles are left out, because one may be edited between a write and its retry.
     /// </summary>
-    /// <param name="key">The idempotency key that the request states.</param>
-    /// <returns>Null when nothing is kept: who may only read has no writes to repeat.</returns>
+    /// <param name="key">The request's idempotency key.</param>
+    /// <returns>Null for a caller that may not write, and so has no outcomes to store.</returns>
     public string? NameOutcome(string key)
     {
         if (Right < Right.Write)
@@ -123,8 +134,8 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     }
 
     /// <summary>
-    /// Whether it has a table without naming it. Passwords could be guessed from the hashes of the tokens, so only
-    /// administrators have those.
+    /// Whether it has access to a whole table without a scope that names it. Only administrators have that for the
+    /// table of tokens, because passwords could be guessed from its hashes.
     /// </summary>
     public bool IsForAll(string table) => !IsLimited && (Right == Right.Admin || table != SystemTables.Tokens);
 
@@ -134,8 +145,8 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
         ? Beyond($"these rows of {table}")
         : new(ProblemCode.Forbidden, $"{table} has hashes of passwords: it needs admin, or a token with --on {table}");
 
-    /// <summary>The token is for some rows alone, and this is about others.</summary>
-    /// <param name="what">What this is about.</param>
+    /// <summary>The error for a request that is outside the token's scopes.</summary>
+    /// <param name="what">What the request is about, for the message.</param>
     public Problem Beyond(string what) =>
         new(ProblemCode.Forbidden, $"the token '{Name}' is for {ShowScopes()}, and not for {what}");
 

@@ -1,7 +1,7 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>By what a request says who asks.</summary>
-/// <param name="Authorization">Its header with a token; empty for none.</param>
-/// <param name="Name">The token that its connection's certificate stands for; null for none.</param>
-/// <param name="Doubt">Why the certificate stands for none; null without one.</param>
+/// <summary>What a request presents to identify its caller.</summary>
+/// <param name="Authorization">The Authorization header; empty if there is none.</param>
+/// <param name="Name">The name of the token that the client certificate maps to; null if there is none.</param>
+/// <param name="Doubt">Why the client certificate maps to no token; null without a certificate.</param>
 internal readonly record struct Credentials(string Authorization, string? Name = null, string? Doubt = null);

@@ -21,7 +21,8 @@ internal enum LeaseUse
 }
 
 /// <summary>
-/// Decides what a limited token may do with a lease, by the lease's maker and by the rows that are on it.
+/// Decides what a limited token may do with a lease. The decision depends on who created the lease, and on whether the
+/// token has access to all rows that are attached to it.
 /// </summary>
 internal sealed class LeaseScopes
 {
@@ -33,7 +34,10 @@ internal sealed class LeaseScopes
     private readonly Lock _gate = new();
     private readonly Dictionary<(string Token, Right Right, long Lease), (bool Covers, long At)> _verdicts = [];
 
-    /// <summary>What a new lease records of its maker: its scopes, or its name if it has roles, which change.</summary>
+    /// <summary>
+    /// What a new lease records about its creator: the scopes, or the name if the creator has roles, because roles can
+    /// change.
+    /// </summary>
     public static ImmutableArray<string> OfMaker(RequestContext request) => request.Caller switch
     {
         { IsLimited: true, Own: null } limited => [.. limited.On.Select(scope => scope.ToString())],
@@ -41,7 +45,9 @@ internal sealed class LeaseScopes
         _ => [],
     };
 
-    /// <summary>Whether a limited token may use a lease so. A lease that does not exist is for anybody.</summary>
+    /// <summary>
+    /// Whether a limited token may use a lease in the given way. Any use of a lease that does not exist is allowed.
+    /// </summary>
     public bool Allows(NodeServices node, Caller caller, long lease, LeaseUse use)
     {
         using var rows = node.Store.Read();
@@ -70,15 +76,16 @@ internal sealed class LeaseScopes
         return (isOwn && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
     }
 
-    // Earlier versions would take the name for a scope that the user lacks.
+    // Earlier versions would read the name as a scope that the user lacks.
     private static bool RecordsUsers(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseMakers;
 
     private static bool IsUser(ImmutableArray<string> maker) =>
         maker is [var only] && only.StartsWith(MakerPrefix, StringComparison.Ordinal);
 
     /// <summary>
-    /// A user with roles may end another's lease if that has keys. It can put one there itself, so this holds only for
-    /// the leases of etcd's API, whose random ids it must be told, and for those that end with their last row anyway.
+    /// A user with roles may end another user's lease if that has keys. The user could attach a key itself, so this
+    /// applies only to leases of etcd's API, whose random ids can't be guessed, and to leases that end with their last
+    /// row anyway.
     /// </summary>
     private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long id, LeaseRecord lease)
     {
@@ -110,13 +117,16 @@ internal sealed class LeaseScopes
         return true;
     }
 
-    /// <summary>Requests share a verdict for a moment, or renewals of a large lease could occupy every thread.</summary>
+    /// <summary>
+    /// Checks a lease with many rows. The result is cached briefly, or renewals of a large lease could occupy every
+    /// thread.
+    /// </summary>
     private bool CoversManyRows(TimeProvider time, Caller caller, IRowReader rows, long lease, LeaseUse use)
     {
         var key = (caller.Name, caller.Right, lease);
         lock (_gate)
         {
-            // Rows are never removed on the word of an earlier check.
+            // Ending a lease removes rows, so a cached result never allows it.
             if (_verdicts.TryGetValue(key, out var known)
                 && time.GetElapsedTime(known.At) < _verdictLifetime
                 && !(known.Covers && use == LeaseUse.End))

@@ -6,21 +6,24 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>How a token's secret follows from a password: by PBKDF2 with SHA-256.</summary>
+/// <summary>The parameters with which a token's secret is derived from a password, by PBKDF2 with SHA-256.</summary>
 /// <param name="Salt">The salt, in hexadecimal.</param>
 /// <param name="Rounds">The number of iterations.</param>
 internal sealed record PasswordSalt(string Salt, int Rounds);
 
 /// <summary>
-/// Makes secrets of passwords that people chose. Such a password could be guessed, so each try is made costly, and a
-/// node makes one at a time. Requests show the secret, which is as quick to check as any other.
+/// Derives token secrets from passwords that people chose. Such a password could be guessed, so each derivation is
+/// expensive, and a node runs one at a time. Later requests carry the derived secret, which is as quick to check as any
+/// other.
 /// </summary>
 internal sealed class Passwords
 {
-    /// <summary>How many different passwords of one user may wait. One address has half of these places.</summary>
+    /// <summary>
+    /// How many different passwords may be waiting to be checked for one user. One address may use half of these slots.
+    /// </summary>
     public const int MaximumAttempts = 8;
 
-    /// <summary>Up to so many, an address with no attempt waiting gets a place beyond those.</summary>
+    /// <summary>The higher limit for an attempt from an address that has none waiting.</summary>
     private const int MaximumWithNewAddresses = 128;
 
     private const int Rounds = 200_000;
@@ -36,14 +39,15 @@ internal sealed class Passwords
     private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _right = new(StringComparer.Ordinal);
 
     /// <summary>
-    /// Whether a password is long enough to be the secret itself, and can stand in a header behind a name and a dot.
+    /// Whether a password can be the secret itself: it is long enough, and is valid as the SECRET of NAME.SECRET in a
+    /// header.
     /// </summary>
     public static bool IsSecret(string password) =>
         password.Length >= AdminTokens.ShortestLength
         && !password.AsSpan().ContainsAnyExceptInRange('!', '~')
         && !password.Contains('.', StringComparison.Ordinal);
 
-    /// <summary>Makes what is kept of a new password.</summary>
+    /// <summary>Computes the hash and the salt to store for a new password.</summary>
     public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> KeepAsync(
         string password, CancellationToken cancellation)
     {
@@ -61,9 +65,12 @@ internal sealed class Passwords
     /// <param name="name">The user.</param>
     /// <param name="token">Its row, which has a salt.</param>
     /// <param name="password">What the client has sent.</param>
-    /// <param name="address">Where the client is.</param>
-    /// <param name="cancellation">Cancelled when the client waits no longer.</param>
-    /// <returns>The token's secret, or null for a wrong password; or that too many wait, and nothing was checked.</returns>
+    /// <param name="address">The client's address.</param>
+    /// <param name="cancellation">Cancelled when the client stops waiting.</param>
+    /// <returns>
+    /// The token's secret, or null for a wrong password. <c>IsBusy</c> means that too many attempts are waiting, and
+    /// nothing was checked.
+    /// </returns>
     public async ValueTask<(string? Secret, bool IsBusy)> OpenAsync(
         string name, TokenRow token, string password, string address, CancellationToken cancellation)
     {
@@ -82,7 +89,9 @@ internal sealed class Passwords
         return (secret, IsBusy: false);
     }
 
-    /// <summary>Clients that send the same password, as all do after a rotation, share one hash and one place.</summary>
+    /// <summary>
+    /// Clients that send the same password, as all do after a rotation, share one derivation and one slot.
+    /// </summary>
     private Task<string?> JoinAsync(string name, Attempt attempt, string password, PasswordSalt salt)
     {
         lock (_gate)
@@ -130,7 +139,7 @@ internal sealed class Passwords
         attempt.SetResult(secret);
     }
 
-    /// <returns>Null when its turn did not come in time.</returns>
+    /// <returns>Null if it was cancelled while it waited in the queue.</returns>
     private async Task<string?> DeriveAsync(
         string lane, string password, PasswordSalt salt, CancellationToken cancellation)
     {
@@ -141,7 +150,7 @@ internal sealed class Passwords
 
         try
         {
-            // On a thread of its own, because agreement runs on those of the pool.
+            // On a dedicated thread, because consensus runs on the thread pool.
             return await Task.Factory.StartNew(
                 () => Base64Url.EncodeToString(Rfc2898DeriveBytes.Pbkdf2(
                     Encoding.UTF8.GetBytes(password), Convert.FromHexString(salt.Salt), salt.Rounds,

@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The least right for each kind of request, in any protocol. HTTP's routes and etcd's methods each name their line,
-/// and it is checked before their bodies are read. <see cref="RequestAccess"/> then checks the rows that they touch.
+/// The minimum right for each kind of request, in any protocol. Each HTTP route and etcd method names one of these
+/// constants, which is checked before the body is read. <see cref="RequestAccess"/> then checks the rows that the
+/// request touches.
 /// </summary>
 internal static class Permissions
 {
@@ -18,7 +19,9 @@ internal static class Permissions
     /// <summary>Changes of rows, leases and locks.</summary>
     public const Right Write = Right.Write;
 
-    /// <summary>Tables, members, tokens, history and backups, and whatever names no other line.</summary>
+    /// <summary>
+    /// Tables, members, tokens, history and backups, and every request that names no other permission.
+    /// </summary>
     public const Right Administer = Right.Admin;
 
     /// <summary>Rejects a caller that has this right for no rows at all, by its token or by any role.</summary>

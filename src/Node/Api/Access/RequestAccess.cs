@@ -4,23 +4,29 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Checks a parsed request against its token, by the keys and leases that it says it touches.</summary>
+/// <summary>
+/// Checks that the caller's token allows a parsed request, by the keys and leases that the request touches. Each check
+/// returns the error to respond with, or null if the request is allowed.
+/// </summary>
 internal static class RequestAccess
 {
-    /// <summary>Of any read or write.</summary>
+    /// <summary>Checks any parsed read or write.</summary>
     public static Problem? Of(RequestContext request, IAuthorizable parsed) =>
         request.Caller is { Right: < Right.Admin } caller ? parsed.Authorize(request, caller) : null;
 
-    /// <summary>Of a request that names no keys. A limited token may make it only if it shows nothing of the rows.</summary>
+    /// <summary>
+    /// Checks a request that names no keys. A limited token may make it only if it needs no more than the right to
+    /// monitor.
+    /// </summary>
     public static Problem? OfRole(RequestContext request, Right right) =>
         (right <= Right.Read ? request.Caller?.AsReader() : request.Caller) is not { } caller
         ? null
         : caller.Require(right) ?? (caller.IsLimited && right > Right.Monitor ? caller.Beyond("requests that name no keys") : null);
 
-    /// <summary>Of keys that are read or written.</summary>
+    /// <summary>Checks keys that are read or written.</summary>
     public static Problem? OfKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
 
-    /// <summary>Of a range that is read.</summary>
+    /// <summary>Checks a range that is read.</summary>
     public static Problem? OfRead(RequestContext request, string table, KeyRange keys) =>
         request.Caller?.AsReader() is { } caller && !HidesPasswords(request, table)
             ? caller.Require(Right.Read) ?? caller.Require(table, keys)
@@ -33,14 +39,14 @@ internal static class RequestAccess
     public static bool HidesPasswords(RequestContext request, string table) =>
         table == SystemTables.Tokens && request.Caller?.AsReader() is { IsLimited: false, Right: Right.Read or Right.Write };
 
-    /// <summary>Of a transaction, and whether its token may write, if it does.</summary>
+    /// <summary>Checks the keys and leases of a transaction, and the right to write if it writes.</summary>
     public static Problem? OfTransaction(RequestContext request, TransactionInput transaction) =>
         request.Caller is null or { Right: Right.Admin }
         || (request.Caller is { Right: Right.Write, IsLimited: false } && !transaction.NamesTokens())
             ? null
             : Of(request, request.Caller, transaction.Touches(), transaction.Leases());
 
-    /// <summary>Of all that a batch writes.</summary>
+    /// <summary>Checks everything that a batch writes.</summary>
     public static Problem? OfBatch(RequestContext request, BatchItem[] items)
     {
         if (request.Caller is not { } caller)
@@ -58,7 +64,7 @@ internal static class RequestAccess
             ?? Of(request, caller, items.SelectMany(item => item.Input.Touches()), leases);
     }
 
-    /// <summary>Of a lease that rows are put on, or that is kept alive; 0 stands for none.</summary>
+    /// <summary>Checks a lease that rows are attached to; 0 means no lease.</summary>
     public static Problem? OfLease(RequestContext request, Caller caller, long lease)
     {
         if (lease == 0 || !caller.IsLimited || lease == request.AllowedLease)
@@ -72,12 +78,14 @@ internal static class RequestAccess
     }
 
     /// <summary>
-    /// Of a put or a delete that shows nothing of the rows that were there, and of the lease that it uses.
+    /// Checks a put or a delete that reveals nothing about the previous rows, and the lease that it uses.
     /// </summary>
     public static Problem? OfOverwrite(RequestContext request, TouchedKeys keys, long lease) =>
         request.Caller?.AsWriter() is { } caller ? caller.Require(keys) ?? OfLease(request, caller, lease) : null;
 
-    /// <summary>Refuses a use of a lease that would show, keep or remove what is not the caller's.</summary>
+    /// <summary>
+    /// Rejects a use of a lease that would reveal, keep alive or remove rows outside the caller's scopes.
+    /// </summary>
     public static Problem? OfLeaseUse(RequestContext request, LeaseUse use, long lease)
     {
         var reads = use == LeaseUse.Read;
@@ -86,7 +94,10 @@ internal static class RequestAccess
             : null;
     }
 
-    /// <summary>Refuses the end of a lease. For a limited token it must exist: another's may get that id next.</summary>
+    /// <summary>
+    /// Checks a request to end a lease. For a limited token the lease must exist, because another caller's lease may
+    /// get that id next.
+    /// </summary>
     public static Problem? OfLeaseEnd(RequestContext request, long lease)
     {
         if (request.Caller?.AsWriter() is { IsLimited: true })
@@ -101,26 +112,32 @@ internal static class RequestAccess
         return OfLeaseUse(request, LeaseUse.End, lease);
     }
 
-    /// <summary>Whether a lease's row is listed. It may have come after the lease was checked.</summary>
+    /// <summary>
+    /// Whether a row of a lease may be listed for the caller. The row may have been attached after the lease was
+    /// checked.
+    /// </summary>
     public static bool ShowsOfLease(RequestContext request, RowName row) =>
         request.Caller?.AsReader() is not { IsLimited: true } caller || caller.IsFor(row.Table, row.Key);
 
-    /// <summary>Refuses a list of leases, which are of any rows.</summary>
+    /// <summary>Rejects a list of leases for a limited token, because they may belong to any rows.</summary>
     public static Problem? OfLeaseList(Caller caller) => caller.IsLimited ? caller.Beyond("lists of leases") : null;
 
-    /// <summary>Of a table's definition, which a token for any of its rows needs.</summary>
+    /// <summary>Checks a read of a table's definition, which is open to a token for any of the table's rows.</summary>
     public static Problem? OfTable(Caller caller, string table) =>
         !caller.IsLimited || caller.On.Any(scope => scope.Table == table) ? null : caller.Beyond($"the table {table}");
 
-    /// <summary>Of a row, and of the lease that it is put on: with a row on another's lease, a token could keep that alive or fill it up.</summary>
+    /// <summary>
+    /// Checks a row, and the lease that it is attached to. With a row on another caller's lease, a token could keep
+    /// that lease alive or fill it up.
+    /// </summary>
     public static Problem? OfRow(RequestContext request, Caller caller, string table, byte[] key, long lease = 0) =>
         caller.Require(table, key) ?? OfLease(request, caller, lease);
 
-    /// <summary>Of a range, and of the lease that a new row in it is put on.</summary>
+    /// <summary>Checks a range, and the lease that a new row in it is attached to.</summary>
     public static Problem? OfRows(RequestContext request, Caller caller, string table, KeyRange keys, long lease = 0) =>
         caller.Require(table, keys) ?? OfLease(request, caller, lease);
 
-    /// <summary>Of the changes of a table; null stands for all tables.</summary>
+    /// <summary>Checks a feed of a table's changes; a null table means all tables.</summary>
     public static Problem? OfFeed(Caller caller, string? table, byte[]? prefix) =>
         (caller.IsLimited, table) switch
         {
@@ -129,17 +146,17 @@ internal static class RequestAccess
             _ => caller.Require(table, KeyRange.Prefix(prefix)),
         };
 
-    /// <summary>Of a lock, and of the rows that it is to guard.</summary>
+    /// <summary>Checks a lock, and the rows that it will guard.</summary>
     public static Problem? OfLock(Caller caller, string name, IEnumerable<Guard> guards) => !caller.IsLimited
         ? null
         : caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
             ?? guards.Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))).FirstOrDefault(problem => problem is not null);
 
-    /// <summary>Of a lock that is given back, and of the rows that it is to guard no more.</summary>
+    /// <summary>Checks the release of a lock, and the rows that it will no longer guard.</summary>
     public static Problem? OfRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
         OfLock(caller, name, dropsGuards ? request.Node.LockQueue.Look(name).Row?.Guards ?? [] : []);
 
-    /// <summary>Of the locks whose names have a prefix.</summary>
+    /// <summary>Checks the locks whose names have a prefix.</summary>
     public static Problem? OfLocks(Caller caller, byte[]? prefix) => caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
 
     private static Problem? OfLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>

@@ -2,16 +2,16 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a token may do: what the ones before it may, and more.</summary>
+/// <summary>What a token may do. Each right includes the ones before it.</summary>
 internal enum Right : byte
 {
-    /// <summary>What everybody may, without a token.</summary>
+    /// <summary>What anyone may do without a token.</summary>
     None,
 
     /// <summary>Nothing but the tables that are shared with the site of the token's name.</summary>
     Site,
 
-    /// <summary>See how nodes and cluster are.</summary>
+    /// <summary>See the state of the nodes and the cluster.</summary>
     Monitor,
 
     /// <summary>Read rows, and follow their changes.</summary>
@@ -24,17 +24,17 @@ internal enum Right : byte
     Admin,
 }
 
-/// <summary>How the rights are written.</summary>
+/// <summary>Converts rights to and from their names.</summary>
 internal static class Rights
 {
     private static readonly ImmutableArray<Right> _rights = [Right.Monitor, Right.Read, Right.Write, Right.Admin, Right.Site];
 
-    /// <summary>The words for the rights that a token can have.</summary>
+    /// <summary>The names of the rights that a token can have.</summary>
     public static ImmutableArray<string> Words { get; } = ["monitor", "read", "write", "admin", "site"];
 
-    /// <summary>A right's word.</summary>
+    /// <summary>A right's name.</summary>
     public static string Text(Right right) => Words[_rights.IndexOf(right)];
 
-    /// <summary>The right of a word; null for any other.</summary>
+    /// <summary>The right with the given name; null if there is none.</summary>
     public static Right? Read(string? word) => Words.IndexOf(word!) is var at and >= 0 ? _rights[at] : null;
 }

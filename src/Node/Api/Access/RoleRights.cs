@@ -7,9 +7,9 @@ namespace RaftCluster.Node.Api;
 /// <summary>Adds what a token's roles permit to the token's own rights.</summary>
 internal static class RoleRights
 {
-    /// <summary>The caller that a token with roles is.</summary>
+    /// <summary>Builds the caller for a token with roles.</summary>
     /// <param name="own">The token without its roles.</param>
-    /// <param name="permissions">Those of all its roles.</param>
+    /// <param name="permissions">The permissions of all its roles.</param>
     public static Caller Join(Caller own, IReadOnlyList<KeyPermission> permissions)
     {
         if (own is { Right: Right.Admin or Right.Site } or { Right: Right.Write, IsLimited: false })

@@ -7,12 +7,14 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>What a role may do to one key of <c>kv</c>, or to a range.</summary>
 /// <param name="Key">The key, or the first one of the range.</param>
-/// <param name="End">The first key behind the range, empty for no bound; null for one key.</param>
+/// <param name="End">The exclusive end of the range, empty for no bound; null for a single key.</param>
 /// <param name="Reads">Whether it may read them.</param>
 /// <param name="Writes">Whether it may write them.</param>
 internal sealed record KeyPermission(byte[] Key, byte[]? End, bool Reads, bool Writes)
 {
-    /// <summary>The keys. None is below the zero byte, so a range from there has the table's beginning.</summary>
+    /// <summary>
+    /// The range of keys. No key sorts below the zero byte, so a range from there starts at the beginning of the table.
+    /// </summary>
     public KeyRange Keys => new(Key is [0] ? [] : Key, End ?? [.. Key, 0]);
 
     /// <summary>Whether another one names the same keys in the same way.</summary>
@@ -25,10 +27,13 @@ internal sealed record KeyPermission(byte[] Key, byte[]? End, bool Reads, bool W
 /// <param name="Permissions">What it may do, in the order of the first keys.</param>
 internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
 {
-    /// <summary>The longest name, in bytes of UTF-8.</summary>
+    /// <summary>The maximum length of a name, in bytes of UTF-8.</summary>
     public const int LongestName = 256;
 
-    /// <summary>The longest row, in bytes: each request of a user reads the user's roles.</summary>
+    /// <summary>
+    /// The maximum length of a role's row, in bytes. It is limited because each request of a user reads the user's
+    /// roles.
+    /// </summary>
     public const int LongestRow = 256 << 10;
 
     /// <summary>Finds a role's row; null when there is none.</summary>
@@ -37,7 +42,7 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
         ? rows.Get(SystemTables.Roles, key, rows.Position.Revision)
         : null;
 
-    /// <summary>Reads a stored one.</summary>
+    /// <summary>Parses a stored role.</summary>
     public static RoleRow Read(ReadOnlyMemory<byte> stored)
     {
         using var json = JsonDocument.Parse(stored);
@@ -53,7 +58,7 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
     public RoleRow With(KeyPermission granted) => new(Permissions.RemoveAll(granted.HasKeysOf).Add(granted)
         .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key)));
 
-    /// <summary>What is stored of it.</summary>
+    /// <summary>Serializes the role for its row.</summary>
     public byte[] ToJson() => Tables.JsonText.Write(json =>
     {
         json.WriteStartObject();
@@ -79,11 +84,12 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
 
 /// <summary>A role that a token was granted.</summary>
 /// <param name="Name">The role's name.</param>
-/// <param name="Created">The revision that made the role. A later role of that name is another one, and not
-/// granted.</param>
+/// <param name="Created">
+/// The revision that created the role. A role that is created later under the same name is not granted.
+/// </param>
 internal readonly record struct RoleGrant(string Name, long Created)
 {
-    /// <summary>The most roles of one token.</summary>
+    /// <summary>The maximum number of roles of one token.</summary>
     public const int Most = 64;
 
     /// <summary>Finds the role's row; null when the role was deleted.</summary>

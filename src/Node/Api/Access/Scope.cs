@@ -3,7 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Rows that a token is limited to: <c>orders</c>, a table, or <c>kv/app/</c>, those of its keys that begin so.</summary>
+/// <summary>
+/// Rows that a token is limited to: a whole table, such as <c>orders</c>, or the keys of a table with a prefix, such as
+/// <c>kv/app/</c>.
+/// </summary>
 /// <param name="Table">The table.</param>
 /// <param name="Prefix">What the keys begin with; empty for every key.</param>
 internal sealed record Scope(string Table, string Prefix)
@@ -11,7 +14,9 @@ internal sealed record Scope(string Table, string Prefix)
     /// <summary>The keys.</summary>
     public KeyRange Keys { get; private init; } = KeyRange.Prefix(Encoding.UTF8.GetBytes(Prefix));
 
-    /// <summary>Any range of keys, as roles have them. Its text is for people, and can't be read again.</summary>
+    /// <summary>
+    /// Creates a scope for any range of keys, as roles have them. Its text is for display only, and can't be parsed.
+    /// </summary>
     public static Scope Of(string table, KeyRange keys)
     {
         var (start, end) = (Encoding.UTF8.GetString(keys.Start.Span), Encoding.UTF8.GetString(keys.End.Span));
@@ -19,8 +24,8 @@ internal sealed record Scope(string Table, string Prefix)
         return new Scope(table, isPrefix ? start : $"[{start}, {end})") { Keys = keys };
     }
 
-    /// <summary>Reads one as it is written.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <summary>Parses <c>TABLE</c> or <c>TABLE/PREFIX</c>.</summary>
+    /// <returns>An error message; null if the text is valid.</returns>
     public static string? Read(string text, out Scope scope)
     {
         var slash = text.IndexOf('/', StringComparison.Ordinal);
@@ -32,13 +37,13 @@ internal sealed record Scope(string Table, string Prefix)
                 : null;
     }
 
-    /// <summary>Whether it has all rows of another one.</summary>
+    /// <summary>Whether it contains all rows of another scope.</summary>
     public bool Covers(Scope other) => Covers(other.Table, other.Keys);
 
-    /// <summary>Whether a row is among these.</summary>
+    /// <summary>Whether it contains a row.</summary>
     public bool Covers(string table, ReadOnlySpan<byte> key) => table == Table && Keys.Has(key);
 
-    /// <summary>Whether it has all of these rows.</summary>
+    /// <summary>Whether it contains a whole range.</summary>
     public bool Covers(string table, KeyRange keys) =>
         table == Table
         && keys.Start.Span.SequenceCompareTo(Keys.Start.Span) >= 0

@@ -3,8 +3,9 @@ using RaftCluster.Node.Sites;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A token of the role <c>site</c> has the name of the site that shows it. It opens that site's changes, and the rows that the site sends to their
-/// home. Each method gives the rights that it has in one request; null when it has none.
+/// The rights of a token of the role <c>site</c>, which is named after the site that presents it. Such a token may read
+/// the changes for that site, and write the rows that the site forwards to their home. Each method returns the
+/// effective caller for one kind of request, or null if the token has no access.
 /// </summary>
 internal static class SiteRights
 {

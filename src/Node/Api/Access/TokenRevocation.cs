@@ -15,6 +15,6 @@ internal sealed class TokenRevocation(string name) : PlainWrite(EntryCodec.Encod
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
-    /// <summary>There is no such token.</summary>
+    /// <summary>The error for a token that does not exist.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no token '{name}'", "name");
 }

@@ -7,11 +7,11 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A token as its row in <see cref="SystemTables.Tokens"/> says, under its name. Whoever reads the row can't make the token of it: only
-/// a hash of its secret is kept, and that is 32 bytes of chance.
+/// A token as it is stored in <see cref="SystemTables.Tokens"/>, under its name. A reader of the row can't reconstruct
+/// the token: only a hash of the secret is stored, and a generated secret is 32 random bytes.
 /// </summary>
 /// <param name="Right">What it may do.</param>
-/// <param name="On">The rows that it is limited to; none for all.</param>
+/// <param name="On">The scopes that it is limited to; empty for all rows.</param>
 /// <param name="Hash">SHA-256 of its secret.</param>
 internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, ImmutableArray<byte> Hash)
 {
@@ -20,14 +20,15 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     /// <summary>The defined roles that it was granted. Some may have been deleted since.</summary>
     public ImmutableArray<RoleGrant> Roles { get; init; } = [];
 
-    /// <summary>From when on it is refused; null for never.</summary>
+    /// <summary>When it expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 
-    /// <summary>How its secret follows from a password; null when the secret is the password.</summary>
+    /// <summary>How its secret is derived from a password; null when the secret is the password.</summary>
     public PasswordSalt? Password { get; init; }
 
     /// <summary>
-    /// The oldest entry format whose readers understand it. An older node ends at a role that it does not know.
+    /// The oldest entry format whose readers understand it. An older node exits when it reads a role that it does not
+    /// know.
     /// </summary>
     public byte Format => this switch
     {
@@ -44,10 +45,10 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
                 ? Read(row.Value)
                 : null;
 
-    /// <summary>Its roles that are still there.</summary>
+    /// <summary>Its roles that still exist.</summary>
     public ImmutableArray<RoleGrant> RolesIn(IRowReader rows) => Roles.RemoveAll(role => role.Find(rows) is null);
 
-    /// <summary>A secret of chance: 43 letters, digits, - and _.</summary>
+    /// <summary>Generates a random secret of 43 letters, digits, - and _.</summary>
     public static string NewSecret()
     {
         Span<byte> secret = stackalloc byte[SecretBytes];
@@ -55,13 +56,13 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         return System.Buffers.Text.Base64Url.EncodeToString(secret);
     }
 
-    /// <summary>What is kept of a secret.</summary>
+    /// <summary>The hash that is stored for a secret.</summary>
     public static byte[] HashOf(ReadOnlySpan<char> secret) => SHA256.HashData(Encoding.UTF8.GetBytes(secret.ToString()));
 
     /// <summary>Whether this is its secret.</summary>
     public bool Has(ReadOnlySpan<char> secret) => CryptographicOperations.FixedTimeEquals(HashOf(secret), Hash.AsSpan());
 
-    /// <summary>Reads a stored one.</summary>
+    /// <summary>Parses a stored token.</summary>
     public static TokenRow Read(ReadOnlyMemory<byte> stored)
     {
         using var json = JsonDocument.Parse(stored);
@@ -86,7 +87,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         };
     }
 
-    /// <summary>What is stored of it.</summary>
+    /// <summary>Serializes the token for its row.</summary>
     public byte[] ToJson() => Tables.JsonText.Write(json =>
     {
         json.WriteStartObject();
@@ -112,7 +113,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         json.WriteEndObject();
     });
 
-    /// <summary>Writes what may be shown of it.</summary>
+    /// <summary>Writes the JSON members that clients may see.</summary>
     public void WriteMembers(Utf8JsonWriter json)
     {
         json.WriteString("role", Rights.Text(Right));

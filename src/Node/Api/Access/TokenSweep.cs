@@ -5,8 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Removes expired tokens while this node leads. The latest ones stay for a day, so that their holders are told that
-/// they have expired.
+/// Removes expired tokens while this node leads. The most recently expired ones stay for a day, so that their users get
+/// the error "expired" rather than "unknown".
 /// </summary>
 internal sealed class TokenSweep : IAsyncDisposable
 {
@@ -19,11 +19,13 @@ internal sealed class TokenSweep : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    /// <summary>Starts.</summary>
+    /// <summary>Starts the background loop.</summary>
     public TokenSweep(NodeServices node) => _running = WhileLeading.RunAsync(
         "expired tokens", node.Consensus, (_, over) => RunAsync(node, over), node.Consensus.Fail, _stopping.Token);
 
-    /// <summary>Removes the tokens that are due at a moment. One that is replaced meanwhile stays.</summary>
+    /// <summary>
+    /// Removes the tokens that are due for removal at <paramref name="now"/>. A token that is replaced meanwhile stays.
+    /// </summary>
     public static async Task SweepAsync(NodeServices node, DateTimeOffset now, CancellationToken over)
     {
         var due = (await FindExpiredAsync(node, now, over)).OrderByDescending(static token => token.Expires)

@@ -4,22 +4,25 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Makes a token, or another one under its name.</summary>
+/// <summary>Creates a token, or replaces the one with the same name.</summary>
 /// <param name="name">Its name.</param>
-/// <param name="row">What is kept of it.</param>
-/// <param name="secret">Its secret, if this node made it; null when the caller did, and sent its hash.</param>
+/// <param name="row">The row to store.</param>
+/// <param name="secret">Its secret, if this node generated it; null if the caller did, and sent its hash.</param>
 internal sealed class TokenWrite(string name, TokenRow row, string? secret) : PlainWrite(Encode(name, row))
 {
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
     {
-        // The secret is shown this once: after an answer that was lost nobody has it, and the token is made anew.
+        // The secret is returned only once. If the response is lost, the client must create the token again.
         Outcome.Transacted { Results: [OperationResult.Written written] } =>
             new Result.TokenMade(outcome.Revision, written.Version, name, row, secret is null || request.IsReplayed ? null : $"{name}.{secret}"),
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
-    /// <summary>Nobody means a <c>*</c> at the end as a letter. A token that has such a limit already may be made anew with it.</summary>
+    /// <summary>
+    /// Rejects a scope that ends in <c>*</c>, which was surely meant as a wildcard but would match literally. A token
+    /// that already has such a scope may be replaced with it.
+    /// </summary>
     public static Problem? CheckScopes(RequestContext request, string name, TokenRow row)
     {
         var at = row.On.Select(scope => scope.ToString()).ToList().FindIndex(scope => scope.EndsWith('*'));

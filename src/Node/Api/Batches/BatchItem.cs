@@ -8,8 +8,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// One item of a batch: an operation that writes one row, or a transaction that only writes, each with an idempotency key of its
-/// own if it is given one.
+/// One item of a batch: an operation that writes one row, or a transaction that only writes. Each item may have its own
+/// idempotency key.
 /// </summary>
 internal sealed class BatchItem : Change
 {
@@ -21,10 +21,12 @@ internal sealed class BatchItem : Change
     private BatchItem(TransactionInput input, OperationInput? only, string? key, Hash128 hash) =>
         (_input, _only, Key, Hash) = (input, only, key, hash);
 
-    /// <summary>The name under which its outcome is kept; null for none.</summary>
+    /// <summary>Its idempotency key; null if it has none.</summary>
     public string? Key { get; }
 
-    /// <summary>What tells it from another item of the same key: a hash of its text; 0 when it has no key.</summary>
+    /// <summary>
+    /// A hash of its text, which distinguishes it from another item with the same key; 0 when it has no key.
+    /// </summary>
     public Hash128 Hash { get; }
 
     /// <summary>The length of its text, in bytes.</summary>
@@ -33,7 +35,7 @@ internal sealed class BatchItem : Change
     /// <summary>The item as a transaction.</summary>
     public TransactionInput Input => _input;
 
-    /// <summary>The oldest version that knows all of it; 0 when every version does.</summary>
+    /// <summary>The oldest state version that supports the item; 0 when every version does.</summary>
     public byte OldestVersion
     {
         get
@@ -46,11 +48,11 @@ internal sealed class BatchItem : Change
         }
     }
 
-    /// <summary>Reads an item, which is strict JSON already.</summary>
+    /// <summary>Parses an item from JSON that was already checked to be strict.</summary>
     /// <param name="json">What was sent.</param>
-    /// <param name="place">Where it stands in the request.</param>
-    /// <param name="longestValue">The longest value, in bytes.</param>
-    /// <param name="item">What was read.</param>
+    /// <param name="place">The item's path in the request body, for errors.</param>
+    /// <param name="longestValue">The maximum length of a value, in bytes.</param>
+    /// <param name="item">The parsed result.</param>
     public static Fault? Read(JsonElement json, string place, int longestValue, out BatchItem item)
     {
         item = null!;
@@ -118,7 +120,9 @@ internal sealed class BatchItem : Change
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);
 
-    /// <summary>What a problem of it names is named by its place in the request.</summary>
+    /// <summary>
+    /// Makes an error about the idempotency key point to this item's key in the body, instead of the header.
+    /// </summary>
     public Problem Place(Problem problem) => problem.Field == HeaderNames.IdempotencyKey
         ? problem with { Field = Places.Join(_input.Place, KeyMember) }
         : problem;
@@ -127,9 +131,9 @@ internal sealed class BatchItem : Change
     public bool MadeRow(Outcome outcome) => outcome is Outcome.Written { Version: 1 }
         || (_only is not null && outcome is Outcome.Transacted { Results: [OperationResult.Written { Version: 1 }] });
 
-    /// <summary>Writes the members that tell what it did.</summary>
-    /// <param name="json">Where they go.</param>
-    /// <param name="outcome">What it did, and nothing that is a problem.</param>
+    /// <summary>Writes the JSON members that describe the item's outcome.</summary>
+    /// <param name="json">The writer.</param>
+    /// <param name="outcome">The outcome, which must not be a failure.</param>
     public void Write(Utf8JsonWriter json, Outcome outcome)
     {
         switch (outcome)
@@ -157,8 +161,8 @@ internal sealed class BatchItem : Change
         }
     }
 
-    /// <summary>A put or a delete of a row of bytes needs no transaction around it.</summary>
-    /// <returns>Null when it is none.</returns>
+    /// <summary>Encodes a put or a delete in <c>kv</c> directly, because it needs no transaction around it.</summary>
+    /// <returns>Null for any other item.</returns>
     private Plan? Plain()
     {
         if (_only is not { Table: TableNames.KeyValue, MakesKey: false })

@@ -5,13 +5,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Many writes of one request: proposed together in their order, and each decided by itself.</summary>
+/// <summary>
+/// Runs a batch: many writes in one request, which are proposed together and in order. A batch is not atomic: each item
+/// succeeds or fails by itself.
+/// </summary>
 internal static class BatchWrite
 {
-    /// <summary>The most items.</summary>
+    /// <summary>The maximum number of items.</summary>
     public const int MaximumItems = 1024;
 
-    /// <summary>Reads the items, which are strict JSON already.</summary>
+    /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
     public static Fault? Read(JsonElement json, int longestValue, out BatchItem[] items)
     {
         items = [];
@@ -59,7 +62,7 @@ internal static class BatchWrite
     {
         if (items.Max(item => item.OldestVersion) is > 0 and var needed)
         {
-            // Whether it may be or not, each item is told for itself.
+            // The result is ignored here, because each item that needs the version gets its own error.
             _ = await request.Node.Consensus.AllowAsync(needed, deadline.Token);
         }
 
@@ -84,15 +87,15 @@ internal static class BatchWrite
         }
 
         request.Node.Consensus.ProposeHeld();
-        // All of them: none may go on with this request's deadline when that is over.
+        // Wait for all items, because none may use this request's deadline after it is disposed.
         return await Task.WhenAll(decisions);
     }
 
-    /// <summary>The name under which an item's outcome is kept; null for none.</summary>
+    /// <summary>An item's idempotency key and fingerprint; null if it has no key.</summary>
     public static IdempotencyOptions? KeyOf(RequestContext request, BatchItem item) =>
         item.Key is { } name ? Proposals.KeyOf(request, name, item.Hash) : null;
 
-    /// <summary>The latest revision that an outcome is of; null when there is none.</summary>
+    /// <summary>The highest revision among the outcomes; null when there is none.</summary>
     public static long? Latest(Decision[] decisions)
     {
         long? latest = null;
@@ -107,7 +110,7 @@ internal static class BatchWrite
         return latest;
     }
 
-    /// <summary>Answers a batch: here when this node leads, through the leader otherwise.</summary>
+    /// <summary>Runs a batch and responds: locally when this node leads, through the leader otherwise.</summary>
     public static async ValueTask RunAsync(RequestContext request, BatchItem[] items, byte[] body)
     {
         if (RequestAccess.OfBatch(request, items) is { } forbidden)
@@ -148,7 +151,10 @@ internal static class BatchWrite
         }
     }
 
-    /// <summary>Says what came of one item. It has neither a problem nor an outcome when the leader only accepted it.</summary>
+    /// <summary>
+    /// Interprets the decision on one item. There is neither a problem nor an outcome when the leader has only accepted
+    /// the item.
+    /// </summary>
     public static (Problem? Problem, Outcome? Outcome, bool IsReplayed) Conclude(RequestContext request, BatchItem item, Decision decision)
     {
         var done = (decision.Proposal as Proposal.Done)?.Outcome;
@@ -179,7 +185,9 @@ internal static class BatchWrite
         return request.AnswerAsync(new Result.Batched(Latest(decisions) ?? request.Node.Store.Applied.Revision, items, decisions));
     }
 
-    /// <summary>The items, proposed without their request.</summary>
+    /// <summary>
+    /// Forwards the items to the leader as encoded transactions, instead of forwarding the whole request.
+    /// </summary>
     private sealed class ByThemselves(BatchItem[] items) : ForwardedProposal
     {
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)

@@ -3,8 +3,9 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Counts what the proposed items of a batch may add to merged rows of shared tables. <see cref="SharedLimits"/> judges
-/// a patch by the stored row, so a patch must wait for earlier items once they add too much that it can't see.
+/// Counts the bytes that proposed but unapplied items of a batch may add to merged rows of shared tables.
+/// <see cref="SharedLimits"/> checks a patch against the stored row, and can't see those bytes. So a patch must wait
+/// for the earlier items once they add too much.
 /// </summary>
 /// <param name="node">This node.</param>
 /// <param name="maximumBytes">How many bytes of such items may be unapplied before a patch.</param>

@@ -9,9 +9,9 @@ internal static class BackupRequest
 {
     private const string Since = "since";
 
-    /// <summary>Answers with the changes since a revision, or with a full backup for null.</summary>
+    /// <summary>Responds with an incremental backup, or with a full one if <paramref name="since"/> is null.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="since">The revision.</param>
+    /// <param name="since">The revision after which the incremental backup starts.</param>
     /// <param name="readsNewest">Whether the caller reads the newest format.</param>
     public static async ValueTask RunAsync(RequestContext request, long? since, bool readsNewest = false)
     {

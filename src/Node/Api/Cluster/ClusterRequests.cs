@@ -5,10 +5,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The results of requests about members and the leader.</summary>
+/// <summary>
+/// Handles requests that list or change the members, and translates failed changes of the members or the leader into
+/// errors.
+/// </summary>
 internal static class ClusterRequests
 {
-    /// <summary>Has the leader change the members, and list them. Without a change it only lists them.</summary>
+    /// <summary>
+    /// Applies a change of the members on the leader, and responds with the list of members. With a null change it only
+    /// lists them.
+    /// </summary>
     public static ValueTask ChangeMembersAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) =>
         RequestAccess.OfRole(request, change is null ? Right.Monitor : Right.Admin) is { } forbidden
             ? request.RefuseAsync(forbidden)
@@ -28,7 +34,7 @@ internal static class ClusterRequests
             var answer => new Result.Refused(ProblemOf(answer)),
         },
         body,
-        // Sent again, a change whose fate is not known might be made twice.
+        // A retry of a change whose outcome is unknown might apply it twice.
         isRepeatable: false);
 
     /// <summary>The members, as this node knows them.</summary>
@@ -51,11 +57,11 @@ internal static class ClusterRequests
             : member;
     }
 
-    /// <summary>The member of an id, of those there are now; null when there is none.</summary>
+    /// <summary>The current member with the given id; null when there is none.</summary>
     public static Member? MemberOf(NodeServices node, string id) =>
         node.Consensus.Status.Members.Select(status => status.Member).FirstOrDefault(member => member.Id == id);
 
-    /// <summary>The problem of a change of the members that is not known to be made.</summary>
+    /// <summary>The error for a change of the members that was rejected, or whose outcome is unknown.</summary>
     public static Problem ProblemOf(MembershipAnswer answer) => answer switch
     {
         MembershipAnswer.Refused refused => new Problem(CodeOf(refused.Reason), $"{refused.Detail}; nothing was done")
@@ -68,7 +74,7 @@ internal static class ClusterRequests
         _ => throw new InvariantException($"no answer for {answer}"),
     };
 
-    /// <summary>The problem of a change of the leader that was not made.</summary>
+    /// <summary>The error for a change of the leader that did not happen.</summary>
     public static Problem ProblemOf(NodeServices node, LeadershipResult result) => result switch
     {
         LeadershipResult.Refused refused => NotChanged(refused.Why),
@@ -76,10 +82,10 @@ internal static class ClusterRequests
         _ => throw new InvariantException($"no answer for {result}"),
     };
 
-    /// <summary>The leader can't be changed now, for the reason given.</summary>
+    /// <summary>The error that the leader can't be changed now, for the given reason.</summary>
     public static Problem NotChanged(string why) => new(ProblemCode.LeaderNotChanged, why);
 
-    /// <summary>The problem that a refused change of the membership is.</summary>
+    /// <summary>The error code for a rejected change of the members.</summary>
     public static ProblemCode CodeOf(MembershipRefusal refusal) => refusal switch
     {
         MembershipRefusal.ChangeInProgress => ProblemCode.ChangeInProgress,

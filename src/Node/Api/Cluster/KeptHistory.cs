@@ -3,7 +3,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The history that a node has.</summary>
+/// <summary>The range of revisions that a node retains, and the time of the oldest retained change.</summary>
 internal readonly record struct KeptHistory(long Oldest, long Newest, DateTimeOffset? OldestAt)
 {
     public static KeptHistory Of(NodeServices node)
@@ -15,7 +15,7 @@ internal readonly record struct KeptHistory(long Oldest, long Newest, DateTimeOf
             walk.NextTransaction() ? UnixTime.FromMicroseconds(walk.Time) : null);
     }
 
-    /// <summary>The oldest revision alone, which takes no read of the change log.</summary>
+    /// <summary>Only the oldest revision, which needs no read of the change log.</summary>
     public static long OldestRevision(NodeServices node)
     {
         using var view = node.Store.Read();

@@ -3,12 +3,15 @@ using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>An operator's requests about who leads. The body of each is for the node that it must go on to.</summary>
+/// <summary>
+/// Handles an operator's requests that change the leader: transfer, failover and drain. Each method takes the request's
+/// body, in case it must forward the request to another node.
+/// </summary>
 internal static class LeadershipRequests
 {
     private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Has the leader hand over to a node; null stands for the best one.</summary>
+    /// <summary>Transfers leadership to a node; null means the best candidate.</summary>
     public static async ValueTask TransferAsync(RequestContext request, string? to, byte[] body)
     {
         if (RequestAccess.OfRole(request, Right.Admin) is { } forbidden)
@@ -21,7 +24,8 @@ internal static class LeadershipRequests
         using var deadline = request.StartDeadline();
         try
         {
-            // Asked again of whoever leads by then: it changes nothing when it was done meanwhile.
+            // Retry with the current leader. That is safe, because a transfer that has already happened changes
+            // nothing.
             while (result is null)
             {
                 result = await TryTransferAsync(request, to, body, deadline);
@@ -35,11 +39,11 @@ internal static class LeadershipRequests
         await request.AnswerAsync(result);
     }
 
-    /// <summary>Has a node stand for election; null stands for this one.</summary>
+    /// <summary>Makes a node start an election; null means this node.</summary>
     public static ValueTask FailOverAsync(RequestContext request, string? id, byte[] body) => RunOnAsync(
         request, id, body, static async (node, cancellation) => ResultOf(node, await node.Consensus.FailOverAsync(cancellation)));
 
-    /// <summary>Drains a node, or ends that; null stands for this one.</summary>
+    /// <summary>Drains a node, or undrains it; null means this node.</summary>
     public static ValueTask DrainAsync(RequestContext request, string? id, bool drained, byte[] body) => RunOnAsync(request, id, body, async (node, cancellation) =>
     {
         var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));

@@ -7,12 +7,12 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A change of the members, as a caller writes it.</summary>
+/// <summary>Parses and validates the body of a request that adds or changes a member.</summary>
 internal static class MemberInput
 {
     private static readonly string[] _fields = ["id", "url", "peer", "role", "promote", "zone", "weight"];
 
-    /// <summary>Reads the fields of a body, which are strings but for the weight.</summary>
+    /// <summary>Reads the fields of a body. All except the weight must be strings.</summary>
     public static Problem? ReadFields(byte[] body, out Dictionary<string, string> fields)
     {
         fields = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -109,7 +109,7 @@ internal static class MemberInput
         return problem;
     }
 
-    /// <summary>Whether a body says where a member stands for placed tables.</summary>
+    /// <summary>Whether a body specifies the member's zone or weight for placed tables.</summary>
     public static bool StatesPlace(Dictionary<string, string> fields) =>
         fields.ContainsKey("zone") || fields.ContainsKey("weight");
 

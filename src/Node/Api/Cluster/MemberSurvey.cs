@@ -11,20 +11,22 @@ internal delegate ValueTask<byte[]> ViewSource(Member member, CancellationToken 
 /// <summary>A member's view, or why there is none.</summary>
 internal sealed record MemberReply(MemberStatus Status, byte[]? View, string? Failure, TimeSpan Took);
 
-/// <summary>Asks all members for their views at once. It needs no leader.</summary>
+/// <summary>Queries all members in parallel for their views of the cluster. It works without a leader.</summary>
 internal sealed class MemberSurvey
 {
-    /// <summary>How long a member has to answer: a node that works does so in milliseconds, on a machine that is very busy in hundreds.</summary>
+    /// <summary>
+    /// How long a member has to respond. A healthy node needs milliseconds, or hundreds of them on a very busy machine.
+    /// </summary>
     public static readonly TimeSpan TimeLimit = TimeSpan.FromMilliseconds(1500);
 
-    /// <summary>A survey is shown to all who ask within this time: many who watch cost the members no more than one.</summary>
+    /// <summary>How long a survey is cached, so that many watchers cost the members no more than one.</summary>
     private static readonly TimeSpan _keep = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();
     private Task<(DateTimeOffset At, MemberReply[] Replies)>? _newest;
     private long _begunAt;
 
-    /// <summary>The survey that is under way or fresh, or else a new one.</summary>
+    /// <summary>Returns the survey that is running or cached, or starts a new one.</summary>
     public Task<(DateTimeOffset At, MemberReply[] Replies)> NewestAsync(NodeServices node, ViewSource fetch)
     {
         lock (_gate)
@@ -66,7 +68,10 @@ internal sealed class MemberSurvey
         return new MemberReply(status, failure is null ? view : null, failure, node.Time.GetElapsedTime(begun));
     }
 
-    /// <summary>Why an answer is not that member's view: its address may have gone to somebody else.</summary>
+    /// <summary>
+    /// Checks that a response is this member's view, because its address may now belong to something else. Returns the
+    /// error, or null.
+    /// </summary>
     private static string? Fault(NodeServices node, Member member, byte[] answer)
     {
         try

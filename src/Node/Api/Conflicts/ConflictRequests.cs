@@ -4,13 +4,16 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads the conflicts of shared tables and of those without a leader, as this node has them.</summary>
+/// <summary>
+/// Serves the requests that read conflicts: versions of one row whose writers did not know of each other. Shared tables
+/// and tables without a leader have them. Only this node's replica is read.
+/// </summary>
 internal static class ConflictRequests
 {
-    /// <summary>A page ends behind the row with which its values have so many bytes.</summary>
+    /// <summary>A page ends after the row that brings its values to this many bytes.</summary>
     public const long MostBytes = 4 << 20;
 
-    /// <summary>Answers with a page of the conflicts of the rows with a prefix, from a key on.</summary>
+    /// <summary>Responds with a page of the conflicts of the rows that have a prefix, starting at a key.</summary>
     public static async ValueTask ListAsync(
         RequestContext request, string name, byte[] prefix, byte[]? start, int limit)
     {
@@ -37,7 +40,7 @@ internal static class ConflictRequests
         await WithRoomAsync(request, () => AnswerPageAsync(request, table!, prefix, start, limit));
     }
 
-    /// <summary>Answers with the versions of a row of a shared table.</summary>
+    /// <summary>Responds with the versions of a row of a shared table.</summary>
     public static async ValueTask ReadSharedAsync(RequestContext request, Table table, byte[] key)
     {
         if (RequestAccess.OfKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
@@ -50,8 +53,8 @@ internal static class ConflictRequests
     }
 
     /// <summary>
-    /// Takes room before rows are read: for a page, and for a row of two long versions at its end. Reads of conflicts
-    /// leave half of the room to ranges.
+    /// Reserves memory before rows are read: enough for a page, plus a last row with two large versions. The
+    /// reservation is at most half of the pool, which range reads use too.
     /// </summary>
     private static async ValueTask WithRoomAsync(RequestContext request, Func<ValueTask> answer)
     {
@@ -76,7 +79,7 @@ internal static class ConflictRequests
     private static async ValueTask AnswerPageAsync(
         RequestContext request, Table table, byte[] prefix, byte[]? start, int limit)
     {
-        // One row more than asked for says where the next page begins.
+        // One row more than the limit is read. Its key is the start of the next page.
         var read = table.Definition.Leaderless is null
             ? ReadShared()
             : await CopiedVersions.ListAsync(request, table, start, limit + 1);

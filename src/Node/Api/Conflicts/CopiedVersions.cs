@@ -5,14 +5,16 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The versions of rows of tables without a leader, as answers about conflicts show them.</summary>
+/// <summary>
+/// Converts the versions of rows of tables without a leader to the form that responses about conflicts use.
+/// </summary>
 internal static class CopiedVersions
 {
-    /// <summary>The rows of a table whose conflicts are open, as this node's copy has them.</summary>
+    /// <summary>Lists the rows that have an open conflict in this node's replica.</summary>
     /// <param name="request">The request.</param>
     /// <param name="table">The table.</param>
-    /// <param name="start">The first key; null for the first of all.</param>
-    /// <param name="most">The most rows.</param>
+    /// <param name="start">The first key; null to start at the beginning.</param>
+    /// <param name="most">The maximum number of rows.</param>
     public static async ValueTask<IReadOnlyList<ShownConflict>> ListAsync(
         RequestContext request, Table table, byte[]? start, int most)
     {
@@ -22,7 +24,7 @@ internal static class CopiedVersions
         return [.. found.Select(row => Show(table, row.Key, row.Context, row.Versions, site))];
     }
 
-    /// <summary>The versions of a row that was read.</summary>
+    /// <summary>Converts the versions of a row that was read.</summary>
     public static ShownConflict Show(RequestContext request, Table table, byte[] key, RowOutcome.Found found) =>
         Show(table, key, found.Context, found.Versions, SiteOf(request));
 

@@ -6,14 +6,19 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The conflicts of a shared table: versions that lost, or that stand side by side.</summary>
+/// <summary>
+/// Reads the conflicts of a shared table: versions that lost to a later write, and concurrent versions that are still
+/// open.
+/// </summary>
 internal static class SharedConflicts
 {
-    /// <summary>Reads a page. A full one ends with the mere key of the row that begins the next.</summary>
+    /// <summary>
+    /// Reads a page of conflicts. A full page ends with an item that has only a key: the start of the next page.
+    /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="table">The table.</param>
-    /// <param name="start">The first key; null for the first of all.</param>
-    /// <param name="most">The most rows with that key; at least 2.</param>
+    /// <param name="start">The first key; null to start at the beginning.</param>
+    /// <param name="most">The maximum number of items, including that last one; at least 2.</param>
     public static IReadOnlyList<ShownConflict> Read(IRowReader rows, Table table, byte[]? start, int most)
     {
         var sites = SiteNames.Read(rows, table.Name);
@@ -44,17 +49,19 @@ internal static class SharedConflicts
         return key is null ? found : [.. found, Read(rows, table, key, sites, lost)];
     }
 
-    /// <summary>Reads the versions of one row that are not lost, and the context of a write that replaces them.</summary>
+    /// <summary>Reads the live versions of one row, and the context that a write needs to replace them.</summary>
     /// <param name="rows">A read view.</param>
     /// <param name="table">The table.</param>
     /// <param name="key">The row's key.</param>
-    /// <param name="sites">What the clusters are called.</param>
-    /// <param name="lost">Versions that lost, to be shown behind them; null for one that is asked for by itself.</param>
+    /// <param name="sites">The names of the sites.</param>
+    /// <param name="lost">
+    /// The versions that lost, which are listed after the live ones; null when a single row is requested.
+    /// </param>
     public static ShownConflict Read(IRowReader rows, Table table, byte[] key, SiteNames sites, List<ShownVersion>? lost = null)
     {
         var versions = SharedRows.Read(rows, table.Name, key, rows.Position.Revision, table.Definition.Sharing.Base).Versions;
         var isOpen = versions.Versions.Length > 1;
-        // A list of conflicts shows what is in conflict, and not what won.
+        // A list of conflicts omits the winning version, unless the conflict is still open.
         var standing = isOpen || lost is null ? versions.Versions : [];
         return new ShownConflict(key, ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
         [

@@ -8,13 +8,15 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Where a document is opened.</summary>
+/// <summary>The node that hosts a document's room, or the reason why the document can't be opened.</summary>
 /// <param name="Refusal">Why it can't be opened; null when it can.</param>
-/// <param name="Leader">The other node that has its room; null when this node has.</param>
+/// <param name="Leader">The leader, which hosts the room; null if this node leads.</param>
 /// <param name="Term">The term in which this node leads.</param>
 internal readonly record struct RoomPlace(Problem? Refusal, Member? Leader = null, long Term = 0);
 
-/// <summary>Decides who may open which document, and where.</summary>
+/// <summary>
+/// Decides who may open a Yjs document, and which node hosts its room (the open document with its editors).
+/// </summary>
 internal static class DocumentRequests
 {
     private static readonly Problem _noLeader =
@@ -35,7 +37,7 @@ internal static class DocumentRequests
         return Keys.Check("name", bytes, mayBeEmpty: false);
     }
 
-    /// <summary>Refuses a table that can't hold documents.</summary>
+    /// <summary>Rejects a table that can't hold documents.</summary>
     public static Problem? CheckTable(DocumentName name, Table? table)
     {
         var needed = table switch
@@ -56,7 +58,9 @@ internal static class DocumentRequests
         return table is null ? TableChecks.Absent(name.Table, "table") : null;
     }
 
-    /// <summary>Makes the editor of a request, whose token is checked now and for as long as it stays.</summary>
+    /// <summary>
+    /// Creates the editor for a request. Its token is checked now, and again for as long as it stays connected.
+    /// </summary>
     /// <returns>Why it may not read the document; null when it may.</returns>
     public static Problem? Admit(RequestContext request, Credentials shown, DocumentName name, out Editor editor)
     {
@@ -83,7 +87,10 @@ internal static class DocumentRequests
         }
     }
 
-    /// <summary>Finds the leader. If that is this node, it then has all that was committed before.</summary>
+    /// <summary>
+    /// Finds the leader, which hosts the room. If that is this node, waits until it has applied everything that was
+    /// committed before.
+    /// </summary>
     public static async ValueTask<RoomPlace> FindRoomAsync(RequestContext request, DocumentName name)
     {
         var node = request.Node;
@@ -108,7 +115,9 @@ internal static class DocumentRequests
             : new(_noLeader);
     }
 
-    /// <summary>How a connection ends for a problem: for good, or until the trouble has passed.</summary>
+    /// <summary>
+    /// Translates an error into the close code of a WebSocket, which tells the client whether to reconnect.
+    /// </summary>
     public static Closing ClosingOf(Problem problem) => new(
         problem.Code switch
         {

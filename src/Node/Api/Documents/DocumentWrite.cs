@@ -3,14 +3,17 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Stores a room's write as ordinary rows, so quotas, guards and sites treat it as any other.</summary>
+/// <summary>
+/// Stores a room's write as ordinary rows, so quotas, guards and sites treat it like any other write. The write may be
+/// conditional on a witness: an existing row of the document, which proves that the document was not removed.
+/// </summary>
 internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
 {
     private ReadOnlyMemory<byte>? _otherWitness;
 
     private ReadOnlyMemory<byte> Witness => _otherWitness ?? (write.Witness is { } id ? name.KeyOf(id) : []);
 
-    /// <summary>Takes another row as the witness, after a write that missed its own.</summary>
+    /// <summary>Switches to another row as the witness, after a write failed because its witness was gone.</summary>
     /// <returns>False when the document has no rows any more.</returns>
     public bool TryOtherWitness(Outcome.Transacted missed)
     {
@@ -47,7 +50,7 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
             return Propose(new Transaction([table!.Requirement!.Value], [], [.. operations], []));
         }
 
-        // A keystroke must not outlast its document's removal. A look at one row costs less than one at the range.
+        // An edit must not bring back a removed document. Checking one row is cheaper than checking the range.
         var isThere = Condition.OnNumber(name.Table, witness, ConditionSubject.Exists, Comparison.Equal, 1);
         var keys = KeyRange.Prefix(name.Prefix());
         var findOther = new Operation.Range(name.Table, keys.Start, keys.End, Limit: 1, KeysOnly: true);

@@ -6,7 +6,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Gives rooms the node's tables and its log.</summary>
+/// <summary>
+/// Connects rooms (open Yjs documents) to the node: it checks that a room may stay open, and stores the room's writes
+/// through the Raft log. When either fails, it returns how to close the editors' connections.
+/// </summary>
 internal sealed partial class RoomHost(NodeServices node) : IRoomHost
 {
     private const int MaximumWarnedTables = 10_000;
@@ -32,6 +35,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         var (request, change) = (new OwnRequest(node), new DocumentWrite(name, write));
         using var deadline = Deadline.Start(node.Options.Wait, node.Time);
         var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
+        // The write's witness, the row that proves that the document still exists, is gone. Retry with another row.
         while (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } missed })
         {
             if (!change.TryOtherWitness(missed))
@@ -70,7 +74,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         node.Consensus.Fail(failure);
     }
 
-    /// <summary>Only the app knows whether these effects are wanted, so its operator is told of them.</summary>
+    /// <summary>Logs a warning about effects that only the application can know to be intended.</summary>
     private void WarnOfEffects(DocumentName name, RoomWrite write)
     {
         if (write.BeginsFromCopy)

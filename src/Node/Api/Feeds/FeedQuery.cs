@@ -4,9 +4,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>From where on a reader follows the changes, and which.</summary>
-/// <param name="From">The first revision; 0 for all rows first; null for what comes from now on.</param>
-/// <param name="FromField">What said so.</param>
+/// <summary>A request to follow the change feed: where to start, and which changes to send.</summary>
+/// <param name="From">The first revision; 0 to send all rows first; null for new changes only.</param>
+/// <param name="FromField">The name of the parameter or header that specified it, for errors.</param>
 /// <param name="Filter">Which changes.</param>
 internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filter)
 {
@@ -15,7 +15,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
 
     /// <summary>Checks that this node has the changes.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="revision">Its newest revision.</param>
+    /// <param name="revision">The node's newest revision.</param>
     /// <returns>Why they can't be followed here; null when they can.</returns>
     public Problem? Check(RequestContext request, out long revision)
     {
@@ -50,8 +50,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     }
 
     /// <summary>
-    /// Refuses a reader that says it has seen a revision which the cluster has not reached. It would skip all changes up
-    /// to that one in silence. Without a leader nothing can be proved, and the reader is let in.
+    /// Rejects a reader that claims to have seen a revision which the cluster has not reached, because it would
+    /// silently skip all changes up to that one. Without a leader this can't be checked, and the reader is admitted.
     /// </summary>
     public async ValueTask<Problem?> CheckSeenAsync(RequestContext request, long seen)
     {
@@ -78,9 +78,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             + "start again, with from=0 for all rows");
     }
 
-    /// <summary>Opens the feed, for a reader that has a place.</summary>
+    /// <summary>Opens the feed, for a reader that has acquired a slot with <see cref="Enter"/>.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="revision">The revision that <see cref="Check"/> told.</param>
+    /// <param name="revision">The revision that <see cref="Check"/> returned.</param>
     public Feed Open(NodeServices node, long revision)
     {
         var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster) : null;
@@ -90,8 +90,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     }
 
     /// <summary>
-    /// Clients follow the locks from the fence that they were given. After a restore or a recovery that is far beyond
-    /// every revision, and stands for the revision of its grant.
+    /// The revision to start from. Clients follow the table of locks from the fence that they were given. After a
+    /// restore or a recovery, fences are offset far beyond every revision, so a fence is converted to the revision of
+    /// its grant.
     /// </summary>
     private long FirstRevision(IStateMachine store, long revision)
     {
@@ -105,13 +106,13 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         return from > offset ? from - offset : from;
     }
 
-    /// <summary>Takes a reader's place, which <see cref="ChangeHub.Leave"/> gives back.</summary>
-    /// <returns>The refusal when there is none; otherwise null.</returns>
+    /// <summary>Acquires a slot for a reader, which <see cref="ChangeHub.Leave"/> releases.</summary>
+    /// <returns>The error if no slot is free; otherwise null.</returns>
     public static Problem? Enter(ChangeHub hub) => hub.TryEnter()
         ? null
         : new Problem(ProblemCode.Overloaded, $"{hub.Limits.Readers} readers follow the changes of this node already") { Retryable = true };
 
-    /// <summary>A revision that is asked for was dropped from the history.</summary>
+    /// <summary>The error for a requested revision that was compacted.</summary>
     public static Problem Compacted(long next, long oldest, string? field = null) => new(
         ProblemCode.Compacted, $"revision {next} was compacted; the oldest that can be followed is {oldest}", field)
     {

@@ -5,31 +5,34 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a request asks of the copies of a table without a leader.</summary>
-/// <param name="first">The first header or parameter that does, as it was stated.</param>
+/// <summary>
+/// The options of a request that apply only to tables without a leader: the quorum sizes, sloppiness, and the context
+/// of a write.
+/// </summary>
+/// <param name="first">The name of the first such header or parameter in the request.</param>
 internal sealed class CopyOptions(string first)
 {
-    /// <summary>How many disks must have a write; null when it does not say.</summary>
+    /// <summary>How many replicas must store a write; null if not specified.</summary>
     public int? W { get; set; }
 
-    /// <summary>How many copies must answer a read; null when it does not say.</summary>
+    /// <summary>How many replicas must respond to a read; null if not specified.</summary>
     public int? R { get; set; }
 
-    /// <summary>Whether fewer are enough when the others are out of reach; null when it does not say.</summary>
+    /// <summary>Whether fewer are enough when the others are unreachable; null if not specified.</summary>
     public bool? Sloppy { get; set; }
 
-    /// <summary>The first header or parameter that asks for something, as it was stated.</summary>
+    /// <summary>The name of the first such header or parameter in the request.</summary>
     public string First => first;
 
-    /// <summary>The context of the versions that a write replaces; null when it does not say.</summary>
+    /// <summary>The context of the versions that a write replaces; null if not specified.</summary>
     public string? Resolve { get; set; }
 
     /// <summary>Reads the options of a read.</summary>
-    /// <returns>What is wrong with them; null when nothing is.</returns>
+    /// <returns>The validation error; null if they are valid.</returns>
     public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions asked)
     {
         var (options, copies) = (request.Options, request.Options.Copies);
-        // A request that asks for freshness by name gets it, whatever the table says.
+        // An explicit request for a linearizable read overrides the table's defaults.
         var isStrict = copies?.R is null && options.StatesConsistency
             && options.Consistency == ReadConsistency.Linearizable;
         asked = new RowOptions(
@@ -46,7 +49,7 @@ internal sealed class CopyOptions(string first)
     }
 
     /// <summary>Reads the options of a write.</summary>
-    /// <returns>What is wrong with them; null when nothing is.</returns>
+    /// <returns>The validation error; null if they are valid.</returns>
     public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions asked)
     {
         var (options, copies) = (request.Options, request.Options.Copies);
@@ -66,7 +69,9 @@ internal sealed class CopyOptions(string first)
             : null;
     }
 
-    /// <summary>A majority, unless the table's own number is more.</summary>
+    /// <summary>
+    /// Returns a majority, or null (the table's default) if that default is already at least a majority.
+    /// </summary>
     private static int? AtLeastMajority(RequestContext request, Table table, int? own)
     {
         var node = request.Node.Leaderless!;

@@ -5,10 +5,10 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a request for a row of a table without a leader is refused with.</summary>
+/// <summary>The errors with which requests for rows of tables without a leader are rejected.</summary>
 internal static class CopyRefusals
 {
-    /// <summary>The problem that an outcome is.</summary>
+    /// <summary>Converts an unsuccessful outcome to the error for the client.</summary>
     public static Problem Of(RowOutcome outcome) => outcome switch
     {
         RowOutcome.Absent absent =>
@@ -121,42 +121,46 @@ internal static class CopyRefusals
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
-    /// <summary>Refuses the repeat of a write whose key the node makes.</summary>
+    /// <summary>
+    /// Rejects the retry of a write whose key the node generates, because it could create a second row.
+    /// </summary>
     public static Problem NoSecondRow() => new(
         ProblemCode.CopiesTimeout,
         "an earlier attempt may have made a row, and a second one would make another, so this one did nothing. "
         + "PUT the row under a key of your own, which can be retried")
     { Outcome = ProblemOutcome.Unknown };
 
-    /// <summary>Answers a repeat that finds no row. No kept outcome tells what the earlier attempt found.</summary>
+    /// <summary>
+    /// The error for a retry that finds no row. No outcome is stored, so it is unknown what the earlier attempt found.
+    /// </summary>
     public static Problem AbsentAfterAttempt() => new(
         ProblemCode.Absent, "there is no row of this key now, but an earlier attempt may have found one")
     { Outcome = ProblemOutcome.Unknown };
 
-    /// <summary>What a request for an earlier revision is refused with.</summary>
+    /// <summary>Rejects a read at an earlier revision.</summary>
     public static Problem NoHistory() =>
         Problem.Malformed("rev", "rev applies only to tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader");
 
-    /// <summary>Refuses a patch.</summary>
+    /// <summary>Rejects a patch of a table that does not merge.</summary>
     public static Problem NoPatch(Table table) => Problem.Malformed(
         "method",
         $"PATCH needs a table with a leader, or \"conflicts\":\"merge\": in {table.Name} two patches at once could "
         + $"undo each other; "
         + "GET the row and PUT the complete row");
 
-    /// <summary>Refuses to move an expiry to a time that nobody states.</summary>
+    /// <summary>Rejects a change of a row's expiry when neither the request nor the table specifies a TTL.</summary>
     public static Problem NoTtl(Table table) => Problem.Malformed(
         "ttl",
         $"a PATCH without changes moves the row's expiry, and {table.Name} has no default: state it, as in ttl=30m; "
         + $"nothing was done");
 
-    /// <summary>Refuses a context that comes with a patch; null when there is none.</summary>
+    /// <summary>Rejects a context that comes with a patch; null when there is none.</summary>
     public static Problem? OfContext(RequestContext request) =>
         request.Options.Copies?.Resolve is null ? null : Problem.Malformed(
         HeaderNames.Resolve,
         "Raft-Resolve goes with PUT and DELETE: a patch says by itself what it changes; nothing was done");
 
-    /// <summary>Refuses the delete of a range.</summary>
+    /// <summary>Rejects the delete of a range.</summary>
     public static Problem NoRangeDelete(Table table) => Problem.Malformed(
         "method",
         $"a range is removed at one moment, which needs a table with a leader; in {table.Name} remove the rows one by one, or drop the table and create it again");

@@ -9,10 +9,13 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads and writes one row of a table without a leader.</summary>
+/// <summary>
+/// Serves the requests for one row of a table without a leader. It checks rights and input, and calls
+/// <see cref="LeaderlessRows"/>, which runs the quorum protocol.
+/// </summary>
 internal static class CopyRowRequests
 {
-    /// <summary>Answers with a row, or with all of its versions.</summary>
+    /// <summary>Responds with a row, or with all of its versions.</summary>
     public static async ValueTask ReadAsync(
         RequestContext request, Table table, byte[] key, RowOptions options, bool allVersions)
     {
@@ -29,7 +32,7 @@ internal static class CopyRowRequests
             : new Result.CopyFound(table, found));
     }
 
-    /// <summary>Writes a row. Without a key it makes one.</summary>
+    /// <summary>Writes a row. If there is no key, it generates one.</summary>
     public static ValueTask PutAsync(
         RequestContext request, Table table, byte[]? key, JsonElement value, long? ttlMs, Repetition? repetition,
         RowOptions options, bool isImport = false)
@@ -90,7 +93,8 @@ internal static class CopyRowRequests
         AnswerAsync(request, table, key, new WantedWrite { Repetition = repetition }, options);
 
     /// <summary>
-    /// Moves a row's expiry: to <paramref name="ttlMs"/> from now, to never for 0, and as the table says for null.
+    /// Changes when a row expires: <paramref name="ttlMs"/> from now, never for 0, or after the table's default TTL for
+    /// null.
     /// </summary>
     public static async ValueTask MoveExpiryAsync(
         RequestContext request, Table table, byte[] key, long? ttlMs, Repetition? repetition, RowOptions options)
@@ -101,20 +105,23 @@ internal static class CopyRowRequests
             ?? (ttlMs is null && ttl == 0 ? CopyRefusals.NoTtl(table) : null)
             ?? CopyRefusals.OfContext(request);
         var early = problem is not null ? new Result.Refused(problem) : await RaiseStateVersionAsync(request, deadline);
-        await request.AnswerAsync(
-            early ?? ResultOf(
-                table,
-                await request.Node.Leaderless!.Rows.MoveExpiryAsync(
-                    table, key, ttl, WithAttempt(request, table, key, repetition, options), repetition, deadline.Token),
-                repetition));
+        if (early is not null)
+        {
+            await request.AnswerAsync(early);
+            return;
+        }
+
+        var outcome = await request.Node.Leaderless!.Rows.MoveExpiryAsync(
+            table, key, ttl, WithAttempt(request, table, key, repetition, options), repetition, deadline.Token);
+        await request.AnswerAsync(ResultOf(table, outcome, repetition));
     }
 
-    /// <summary>Refuses what steps can't go with.</summary>
+    /// <summary>Returns the error for options that can't be combined with these steps; null if there is none.</summary>
     public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, Repetition? repetition) =>
         (steps.Exists(static step => step.Kind == StepKind.Add) ? RefuseKey(request, repetition) : null)
             ?? CopyRefusals.OfContext(request);
 
-    /// <summary>The write that takes some steps.</summary>
+    /// <summary>Builds the write that applies the steps.</summary>
     public static WantedWrite Change(RequestContext request, Table table, List<RowStep> steps) => new()
     {
         Steps = steps,
@@ -122,7 +129,7 @@ internal static class CopyRowRequests
         LongestValue = request.Node.Options.MaxValue,
     };
 
-    /// <summary>Does a write that the caller may do. A large one waits for its turn.</summary>
+    /// <summary>Performs a write whose rights were already checked. A large write first waits for a permit.</summary>
     public static async ValueTask<RowOutcome> WriteAsync(
         RequestContext request, Table table, byte[] key, WantedWrite write, RowOptions options)
     {
@@ -149,7 +156,10 @@ internal static class CopyRowRequests
             waitsForAll: options.In(table).W is not null);
     }
 
-    /// <summary>A client that sends a key counts on it, unless it marks its repeats.</summary>
+    /// <summary>
+    /// Rejects an idempotency key unless the client marks its retries. Such a client would rely on deduplication, which
+    /// these tables can't provide for sums.
+    /// </summary>
     private static Problem? RefuseKey(RequestContext request, Repetition? repetition) =>
         request.Options.IdempotencyKey is null || repetition is not null
         ? null
@@ -195,9 +205,12 @@ internal static class CopyRowRequests
         };
 
     /// <summary>
-    /// Older nodes can't read a moved expiry. An entry that does nothing has the leader make sure that there are none.
+    /// Older nodes can't read a changed expiry. So this proposes a no-op entry in the newer format, which the leader
+    /// accepts only if no such node is a member.
     /// </summary>
-    /// <returns>The answer to the request, if it ends here or the leader has taken all of it; otherwise null.</returns>
+    /// <returns>
+    /// The response, if the request is rejected or the leader has served it; null if the caller should continue.
+    /// </returns>
     private static async ValueTask<Result?> RaiseStateVersionAsync(RequestContext request, Deadline deadline)
     {
         if (request.Node.Consensus.StateVersion >= EntryFormats.OfMovedExpiry)

@@ -4,11 +4,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Goes through a range of a table without a leader, by the pages in which the copies give it.</summary>
+/// <summary>
+/// Scans a key range of a table without a leader. The code that writes the response alternates between
+/// <see cref="FetchAsync"/>, which reads a page from the replicas, and <see cref="Take"/>, which consumes it.
+/// </summary>
 internal sealed class CopyScan(
     RequestContext request, Table table, RangeQuery query, RowOptions options, RowFilter? filter)
 {
-    /// <summary>After so much work on deleted and expired rows, a page ends before its limit.</summary>
+    /// <summary>After skipping this many deleted and expired rows, the response ends before its limit.</summary>
     private const long MostSkipped = 10_000;
 
     private readonly RowShape _shape = new(table.Definition);
@@ -16,16 +19,16 @@ internal sealed class CopyScan(
     private byte[]? _last;
     private long _skipped;
 
-    /// <summary>How many rows were taken so far.</summary>
+    /// <summary>How many rows were consumed so far.</summary>
     public long Count { get; private set; }
 
-    /// <summary>The token with which the caller goes on behind its limit; null while no row is left over.</summary>
+    /// <summary>The token with which the client requests the following rows; null if there are none.</summary>
     public string? Next { get; private set; }
 
-    /// <summary>Whether the answer has a place for <see cref="Next"/>.</summary>
+    /// <summary>Whether the response format can carry <see cref="Next"/>.</summary>
     public bool CanResume { get; set; }
 
-    /// <summary>Answers with a scan that has its first page.</summary>
+    /// <summary>Fetches the first page, and responds with the scan.</summary>
     public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowOptions options)
     {
         RowFilter? filter = null;
@@ -40,8 +43,8 @@ internal sealed class CopyScan(
         await (problem is not null ? request.RefuseAsync(problem) : request.AnswerAsync(new Result.CopyRange(table, query, scan)));
     }
 
-    /// <summary>Asks the copies for the next page.</summary>
-    /// <returns>Why there is none; null when there is.</returns>
+    /// <summary>Reads the next page from the replicas.</summary>
+    /// <returns>The error; null on success.</returns>
     public async ValueTask<Problem?> FetchAsync()
     {
         using var deadline = request.StartDeadline();
@@ -50,11 +53,11 @@ internal sealed class CopyScan(
         return refusal is null ? null : CopyRefusals.Of(refusal);
     }
 
-    /// <summary>Counts the rows of the page that are meant, and writes them if there is an output.</summary>
+    /// <summary>Counts the page's rows that match the filter, and writes them if there is an output.</summary>
     /// <returns>Whether another page must be fetched.</returns>
     public bool Take(RangeWriter? output, long revision)
     {
-        // The page is counted nowhere, so it must not stay while the client reads.
+        // No memory budget covers the page, so it must not be retained while the client reads.
         var rows = _page!.Rows;
         _page = _page with { Rows = [] };
         foreach (var (key, row) in rows)
@@ -87,7 +90,7 @@ internal sealed class CopyScan(
         _skipped += _page.Skipped;
         if (_page.Rest is { } rest && _skipped >= MostSkipped && CanResume && query.Limit is not null)
         {
-            // The rest begins right behind the last key that was looked at.
+            // The next request starts right after the last key that was scanned.
             Next = new PageToken(revision, query.Hash, query.Descending ? rest.End : rest.Start[..^1]).ToString();
             return false;
         }

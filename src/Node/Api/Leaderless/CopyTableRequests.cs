@@ -6,11 +6,11 @@ namespace RaftCluster.Node.Api;
 /// <summary>Requests about all copies of a table without a leader.</summary>
 internal static class CopyTableRequests
 {
-    /// <summary>Answers with what each node has.</summary>
+    /// <summary>Responds with the state of each node's replica.</summary>
     public static ValueTask SurveyAsync(RequestContext request, string name) => RunAsync(
         request, Right.Read, name, async (node, table) => new Result.CopiesListed(name, node.Waiting, await node.Survey.AskAsync(table, request.Aborted)));
 
-    /// <summary>Compares the copies, and has each get what it lacks.</summary>
+    /// <summary>Compares the replicas, and sends each one the rows that it lacks.</summary>
     public static ValueTask CompareAsync(RequestContext request, string name, bool acceptsLoss)
     {
         if (acceptsLoss && RequestRouter.Leaderless(request.Node, name) is { } placed && Partitions.ArePlaced(placed))

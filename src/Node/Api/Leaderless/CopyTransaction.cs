@@ -6,11 +6,12 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The one transaction that a table without a leader takes: it adds to sums of one merged row, on no condition.
+/// Serves the only kind of transaction that a table without a leader accepts: unconditional additions to the sum
+/// columns of one merged row.
 /// </summary>
 internal static class CopyTransaction
 {
-    /// <summary>The table that serves a transaction; null when it is no such transaction.</summary>
+    /// <summary>Returns the table if the transaction is of this kind; otherwise null.</summary>
     public static Table? TableOf(RequestContext request, TransactionInput input) =>
         input is { If: [], Else: [], Then: [{ Stated: Operation.Add first }, ..] }
         && RequestRouter.Leaderless(request.Node, first.Table) is { Definition.Conflicts: ConflictRule.Merge } table
@@ -20,12 +21,12 @@ internal static class CopyTransaction
             ? table
             : null;
 
-    /// <summary>Does it, and answers as a table with a leader does.</summary>
+    /// <summary>Runs the transaction, and responds in the same form as a table with a leader.</summary>
     /// <param name="request">The request.</param>
     /// <param name="table">What <see cref="TableOf"/> has found.</param>
     /// <param name="input">The transaction.</param>
-    /// <param name="body">The request's body, for a holder of the row.</param>
-    /// <param name="repetition">What the client knows of earlier attempts; null when it does not say.</param>
+    /// <param name="body">The request's body, in case it is forwarded to an owner of the row.</param>
+    /// <param name="repetition">What the client reports about earlier attempts; null if it reports nothing.</param>
     public static async ValueTask RunAsync(
         RequestContext request, Table table, TransactionInput input, byte[] body, Repetition? repetition)
     {

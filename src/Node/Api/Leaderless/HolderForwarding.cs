@@ -6,13 +6,14 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Sends a write of a placed table that keeps versions to one of the row's holders. Another node must draw a new origin
-/// each time it has handed the row over, and a row has room for only so many.
+/// Forwards a write to a member that owns the row's partition, for placed tables that keep concurrent versions. A node
+/// that is no owner needs a new origin (its id in version vectors) each time it has handed the row off, and a row can
+/// record only a limited number of origins.
 /// </summary>
 internal static class HolderForwarding
 {
-    /// <summary>Forwards or redirects the request to a holder, unless this node is one or reaches none.</summary>
-    /// <returns>Whether the request is answered. If not, nothing was done.</returns>
+    /// <summary>Forwards or redirects the request to an owner, unless this node is one or can reach none.</summary>
+    /// <returns>Whether a response was sent. If not, nothing was done.</returns>
     public static ValueTask<bool> TryAsync(
         RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body) =>
         key is null || table.Definition.Conflicts == ConflictRule.Newest || !Partitions.ArePlaced(table)

@@ -7,12 +7,12 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Requests about where the rows of placed tables are.</summary>
+/// <summary>
+/// Serves the requests that show or change placement: which members own the partitions of placed tables.
+/// </summary>
 internal static class PlacementRequests
 {
-    /// <summary>
-    /// Answers with where a table is. Without a leader to confirm that, it shows what this node knows.
-    /// </summary>
+    /// <summary>Responds with a table's placement. If no leader can confirm it, this node's view is used.</summary>
     public static async ValueTask ReportAsync(RequestContext request, string name, bool showsLayout)
     {
         var problem = RequestAccess.OfRole(request, Right.Read);
@@ -26,7 +26,7 @@ internal static class PlacementRequests
             : new Result.Refused(problem ?? TableChecks.Absent(name)));
     }
 
-    /// <summary>Answers with the holders of a row, as this node knows them.</summary>
+    /// <summary>Responds with the owners of a row's partition, as this node knows them.</summary>
     public static async ValueTask LocateAsync(RequestContext request, string name, byte[] key)
     {
         var problem = RequestAccess.OfKeys(request, TouchedKeys.Row(name, key, writes: false));
@@ -39,7 +39,7 @@ internal static class PlacementRequests
             : new Result.Refused(problem ?? TableChecks.Absent(name)));
     }
 
-    /// <summary>Has the leader give a member a zone or a weight.</summary>
+    /// <summary>Sets a member's zone or weight, on the leader.</summary>
     public static ValueTask SetMemberAsync(RequestContext request, string id, string? zone, int? weight, byte[] body) =>
         AtLeaderAsync(request, body, async (placement, cancellation) =>
         {
@@ -59,14 +59,16 @@ internal static class PlacementRequests
             return Conclude(proposal, new Result.MembersListed(ClusterRequests.Members(request.Node), IsAdded: false));
         });
 
-    /// <summary>Has the leader pause or resume the moves.</summary>
+    /// <summary>Pauses or resumes partition moves, on the leader.</summary>
     public static ValueTask PauseAsync(RequestContext request, bool isPaused, byte[] body) => AtLeaderAsync(
         request,
         body,
         async (placement, cancellation) =>
             Conclude(await placement.PauseAsync(isPaused, cancellation), new Result.MovesPaused(isPaused)));
 
-    /// <summary>Has the leader go on with the disks that answer, and then compares those.</summary>
+    /// <summary>
+    /// Accepts the loss of unreachable disks: the leader continues with those that respond, and then compares them.
+    /// </summary>
     public static ValueTask AcceptLossAsync(RequestContext request, Table table) => AtLeaderAsync(
         request,
         body: [],
@@ -79,7 +81,7 @@ internal static class PlacementRequests
                     Retryable = true,
                 }));
 
-    /// <summary>Has the leader bring rows of a backup to their holders.</summary>
+    /// <summary>Sends rows of a backup to their owners, through the leader.</summary>
     public static ValueTask LoadAsync(RequestContext request, byte[] body)
     {
         var rows = new List<KeptRow>();
@@ -121,7 +123,7 @@ internal static class PlacementRequests
         return problem is not null ? request.RefuseAsync(problem) : LeaderPath.RunAsync(
             request,
             async (_, cancellation) =>
-                // A new leader may have yet to apply what the last one acknowledged.
+                // A new leader may not yet have applied what its predecessor acknowledged.
                 await request.Node.Gate.ConfirmAsync(cancellation) == Passage.Open
                     ? await decide(request.Node.Leaderless!.Placement, cancellation)
                     : null,

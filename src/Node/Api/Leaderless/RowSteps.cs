@@ -47,7 +47,7 @@ internal static class RowSteps
         return null;
     }
 
-    /// <summary>Whether a step that names a column fits it.</summary>
+    /// <summary>Checks that the step's column exists and has the merge rule that the step needs.</summary>
     public static Fault? Check(TableDefinition definition, RowStep step)
     {
         var rule = step.Kind == StepKind.Add ? ColumnRule.Sum : ColumnRule.Set;
@@ -69,7 +69,9 @@ internal static class RowSteps
             : new Fault("by", "is a number with at most 1,000 digits before and after the point");
     }
 
-    /// <summary>What steps that only add make a missing row of; null when the row must be there.</summary>
+    /// <summary>
+    /// Returns the default row that additions start from if the row is missing; null if the row must exist.
+    /// </summary>
     public static ReadOnlyMemory<byte>? DefaultsFor(TableDefinition definition, List<RowStep> steps, Moment moment)
     {
         if (!steps.Exists(static step => step.Kind is StepKind.Add or StepKind.AddElement))

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The problems of requests about leases and locks.</summary>
+/// <summary>Validates requests about leases and locks, and builds their errors.</summary>
 internal static class LeaseChecks
 {
     public static readonly TimeSpan LongestTtl = TimeSpan.FromHours(24);
@@ -14,11 +14,11 @@ internal static class LeaseChecks
     public static readonly TimeSpan MaxRowTtl = TimeSpan.FromDays(365);
 
     /// <summary>Reads how long a lease lasts without a keep-alive.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if the text is valid.</returns>
     public static Problem? ReadTtl(string text, out long milliseconds) => ReadTtl(text, LongestTtl, out milliseconds);
 
     /// <summary>Reads how long a row lives.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if the text is valid.</returns>
     public static Problem? ReadRowTtl(string text, out long milliseconds) => ReadTtl(text, MaxRowTtl, out milliseconds);
 
     private static Problem? ReadTtl(string text, TimeSpan max, out long milliseconds)
@@ -41,11 +41,11 @@ internal static class LeaseChecks
             ? null
             : Problem.Malformed("owner", $"owner has 1 to {LeaseRecord.MaximumOwnerLength} bytes");
 
-    /// <summary>There is no such lease.</summary>
+    /// <summary>The error for a lease that does not exist.</summary>
     public static Problem Absent(long id, string why = "it ended, or never was") =>
         new(ProblemCode.LeaseAbsent, string.Create(CultureInfo.InvariantCulture, $"there is no lease {id}: {why}"), "id");
 
-    /// <summary>Another holds the lock.</summary>
+    /// <summary>The error for a lock that another owner holds.</summary>
     public static Problem Held(string owner, long fence, long since, long revision, string detail) =>
         new(ProblemCode.Held, detail) { Holder = (owner, fence, since), Revision = revision };
 }

@@ -11,7 +11,7 @@ internal sealed class LeaseEnd(long id) : Write
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Permissions.Write);
 
-    /// <summary>The leader judges the lease itself, and catches up before it refuses.</summary>
+    /// <summary>Checks access to the lease here, because the leader catches up before it rejects a write.</summary>
     public override Plan Prepare(RequestContext request) =>
         RequestAccess.OfLeaseEnd(request, id) is { } problem
             ? Plan.Refuse(problem)

@@ -2,7 +2,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Makes a lease.</summary>
+/// <summary>
+/// Creates a lease. If the cluster can't use the entry format that records the lease's creator, the write is tried once
+/// more without the creator.
+/// </summary>
 internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
 {
     private bool _isOlder;
@@ -17,7 +20,16 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_isOlder ? grant with { On = [] } : grant)));
 
     /// <inheritdoc/>
-    public override bool TryOlder() => !_isOlder && (_isOlder = true);
+    public override bool TryOlder()
+    {
+        if (_isOlder)
+        {
+            return false;
+        }
+
+        _isOlder = true;
+        return true;
+    }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch

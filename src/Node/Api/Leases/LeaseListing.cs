@@ -7,28 +7,30 @@ namespace RaftCluster.Node.Api;
 /// <summary>A lease in a list.</summary>
 internal readonly record struct ListedLease(long Id, long TtlMs, long RemainingMs, string? Owner);
 
-/// <summary>Lists leases with the time that they have left, which the leader alone counts.</summary>
+/// <summary>Lists leases with their remaining time, which only the leader tracks.</summary>
 internal static class LeaseListing
 {
-    /// <summary>The most leases of a page.</summary>
+    /// <summary>The maximum number of leases on a page.</summary>
     public const int MostAtOnce = 1000;
 
-    /// <summary>The most ids of one request: they fit into its first line.</summary>
+    /// <summary>The maximum number of ids in one request, so that they fit into its request line.</summary>
     public const int MostIds = 250;
 
-    /// <summary>Answers with a page, in the order of the ids as text, from <paramref name="start"/> on.</summary>
+    /// <summary>
+    /// Responds with a page of leases from <paramref name="start"/> on, in the order of the ids as text.
+    /// </summary>
     public static ValueTask PageAsync(RequestContext request, long? start, int limit) =>
         RunAsync(request, (request, cancellation) => FindPageAsync(request, start, limit, cancellation));
 
     /// <summary>
-    /// Answers with the times of some leases. No majority is asked: if another node leads by now, it has given each
-    /// lease more time than this one tells.
+    /// Responds with the remaining times of the given leases. Leadership is not confirmed with a majority: if another
+    /// node leads by now, it has given each lease more time than this one reports.
     /// </summary>
     public static ValueTask SomeAsync(RequestContext request, IReadOnlyCollection<long> ids) =>
         RunAsync(request, async (request, cancellation) =>
             await request.Node.Leases.LeadsAsync(cancellation) ? Find(request.Node, ids) : null);
 
-    /// <summary>Those of some leases that exist, without their owners. For the leader.</summary>
+    /// <summary>Lists the given leases that exist, without their owners. Call it only on the leader.</summary>
     public static Result.LeasesListed Find(NodeServices node, IEnumerable<long> ids)
     {
         using var view = node.Store.Read();
@@ -40,7 +42,7 @@ internal static class LeaseListing
     private static async ValueTask<Result?> FindPageAsync(
         RequestContext request, long? start, int limit, CancellationToken cancellation)
     {
-        // No lease has the id 0. Asking for it proves that this node leads.
+        // No lease has the id 0. Looking it up only confirms that this node leads.
         if (await request.Node.Leases.LookAsync(0, cancellation) is LeaseAnswer.NotLeader)
         {
             return null;
@@ -66,7 +68,7 @@ internal static class LeaseListing
     private static ListedLease Listed(NodeServices node, Row row)
     {
         var (id, lease) = (LeaseRecord.IdOf(row.Key.Span), LeaseRecord.Read(row.Value.Span));
-        // A lease that is not counted yet is about to get its full time.
+        // A lease whose timer has not started yet is about to get its full TTL.
         var remaining = node.Leases.Peek(id) is { } left ? (long)left.TotalMilliseconds : lease.TtlMs;
         return new ListedLease(id, lease.TtlMs, remaining, lease.Owner);
     }

@@ -6,13 +6,15 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Requests about the time of a lease, which the leader alone counts.</summary>
+/// <summary>
+/// Renews and reads single leases. These requests run on the leader, because only it tracks the remaining time.
+/// </summary>
 internal static class LeaseRequests
 {
-    /// <summary>The most rows that are listed.</summary>
+    /// <summary>The maximum number of a lease's rows that are listed.</summary>
     public const int MostRows = 1000;
 
-    /// <summary>Gives a lease a full term from before the request reached the leader.</summary>
+    /// <summary>Renews a lease for its full TTL, counted from before the request reached the leader.</summary>
     public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
         RequestAccess.OfLeaseUse(request, LeaseUse.Renew, id) is { } forbidden
             ? request.RefuseAsync(forbidden)
@@ -47,7 +49,7 @@ internal static class LeaseRequests
         };
     }
 
-    /// <summary>The refusal of a keep-alive that the disk has no room for.</summary>
+    /// <summary>The error for a keep-alive that can't be stored because the disk is full.</summary>
     public static Result Refuse(LeaseAnswer.NoRoom full) =>
         new Result.Refused(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
 

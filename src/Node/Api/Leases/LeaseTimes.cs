@@ -6,19 +6,22 @@ using RaftCluster.Node.Consistency;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Asks the leader for the times of some leases; the answer is a list of leases, as JSON.</summary>
+/// <summary>
+/// Queries the leader for the remaining times of some leases, and returns its list of leases as JSON.
+/// </summary>
 internal delegate ValueTask<byte[]> LeaseSource(Member leader, long[] ids, CancellationToken cancellation);
 
 /// <summary>
-/// Tells reads how long the leases of their rows have left. Renewals are not logged, so a follower asks the leader. A
-/// read never fails over that: if the leader is silent, the time is left out.
+/// Gives reads the remaining time of their rows' leases. Renewals are not logged, so a follower queries the leader. A
+/// read never fails because of that: if the leader does not respond, the time is omitted.
 /// </summary>
 internal sealed class LeaseTimes
 {
     private const int MostKept = 10_000;
 
     /// <summary>
-    /// For so long an answer serves reads that may be stale, and a leader that gave none is left alone.
+    /// For reads that may be stale: how long a response is cached, and how long a leader that did not respond is not
+    /// queried again.
     /// </summary>
     private static readonly TimeSpan _keep = TimeSpan.FromSeconds(1);
 
@@ -29,12 +32,12 @@ internal sealed class LeaseTimes
     private volatile Silence? _silence;
 
     /// <summary>
-    /// The milliseconds that leases have left at least, by their ids. Those that nobody can tell are missing.
+    /// Returns, by lease id, a lower bound of the remaining milliseconds. Leases whose time is unknown are omitted.
     /// </summary>
     /// <param name="request">The read.</param>
     /// <param name="ids">The leases.</param>
-    /// <param name="revision">A revision by which all of them were made.</param>
-    /// <param name="source">Asks the leader.</param>
+    /// <param name="revision">A revision by which all of them were created.</param>
+    /// <param name="source">Queries the leader.</param>
     public async ValueTask<Dictionary<long, long>> OfAsync(
         RequestContext request, IEnumerable<long> ids, long revision, LeaseSource source)
     {
@@ -66,7 +69,7 @@ internal sealed class LeaseTimes
         return times;
     }
 
-    /// <summary>As <see cref="OfAsync"/>, without asking anybody; null when this node does not lead.</summary>
+    /// <summary>Like <see cref="OfAsync"/>, but from local state only; null when this node does not lead.</summary>
     public static Dictionary<long, long>? OfLeader(NodeServices node, IEnumerable<long> ids, long revision)
     {
         if (node.Consensus.Leadership.Role != Role.Leader)
@@ -80,7 +83,8 @@ internal sealed class LeaseTimes
     }
 
     /// <summary>
-    /// A lease that the leader does not have has ended, unless the leader has yet to apply its grant.
+    /// Adds a response to <paramref name="times"/>. A lease that the leader does not list has ended, unless the leader
+    /// has yet to apply its grant.
     /// </summary>
     private static void Note(
         Dictionary<long, long> times, IEnumerable<long> asked, long revision, Result.LeasesListed answer)
@@ -118,7 +122,7 @@ internal sealed class LeaseTimes
         catch (Exception silent) when (silent is OperationCanceledException or HttpRequestException
             or SocketException or IOException or InvalidOperationException or JsonException or KeyNotFoundException)
         {
-            // A leader of an earlier version refuses the question, and ends here too.
+            // A leader of an earlier version rejects the request, which is also handled here.
             _silence = new Silence(leader.Id, time.GetTimestamp());
             return [];
         }

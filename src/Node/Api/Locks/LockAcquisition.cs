@@ -3,7 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Takes a lock, or waits for it. Its caller makes the request again and again while <see cref="GoesOn"/> is true.</summary>
+/// <summary>
+/// Acquires a lock, or waits in its queue. One request can take several attempts, as when the leader changes: the
+/// caller runs the write again while <see cref="GoesOn"/> is true.
+/// </summary>
 internal sealed class LockAcquisition : Write, IDisposable
 {
     private readonly RequestContext _request;
@@ -20,7 +23,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         _begun = request.Node.Time.GetTimestamp();
     }
 
-    /// <summary>Whether the last try ended without a result for the caller.</summary>
+    /// <summary>Whether the last attempt ended without a result, so that another is needed.</summary>
     public bool GoesOn { get; private set; }
 
     private NodeServices Node => _request.Node;
@@ -30,10 +33,10 @@ internal sealed class LockAcquisition : Write, IDisposable
 
     private TimeSpan Elapsed => Node.Time.GetElapsedTime(_begun);
 
-    /// <summary>What is left of the time that the whole request may take.</summary>
+    /// <summary>The remaining time of the whole request.</summary>
     private TimeSpan Left => _timeLimit - Elapsed is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
-    /// <summary>Begins a try, with the time that is left.</summary>
+    /// <summary>Starts an attempt with the remaining time.</summary>
     public void BeginTry() => (GoesOn, _request.IsReplayed, _request.Options.Wait) = (false, false, Left);
 
     /// <inheritdoc/>
@@ -46,7 +49,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner, GuardBytes);
         await _visit.Admitted;
-        // A node that was paused finds requests whose clients have long gone elsewhere.
+        // After a pause of the node, the client may have disconnected long ago.
         request.Aborted.ThrowIfCancellationRequested();
         request.Work = _acquire.Queue ? Node.LockVisits.BytesOfQueue(_acquire.Name) : 0;
         return await base.DecideAsync(request, key, deadline);
@@ -63,7 +66,10 @@ internal sealed class LockAcquisition : Write, IDisposable
     }
 
     /// <inheritdoc/>
-    /// <remarks>An owner takes a lock once, however often it asks; who was refused, or waited in vain, may have it by now.</remarks>
+    /// <remarks>
+    /// Trying again is safe, because an owner acquires a lock only once. An owner that was rejected, or whose wait
+    /// timed out, may get the lock now.
+    /// </remarks>
     protected override bool IsTriedAnew(Outcome first) => first is not Outcome.Transacted { Results: [OperationResult.LockHeld] };
 
     /// <inheritdoc/>
@@ -98,7 +104,7 @@ internal sealed class LockAcquisition : Write, IDisposable
 
     private async Task<Result> WaitAsync(OperationResult.LockQueued queued)
     {
-        // Something is kept back for leaving the queue in time, and saying so.
+        // Reserve some time to leave the queue and respond before the request times out.
         var reserve = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
         var (own, whole) = (_wait - Elapsed, _request.Options.Wait - reserve);
         var left = own < whole ? own : whole;
@@ -127,7 +133,10 @@ internal sealed class LockAcquisition : Write, IDisposable
         }
     }
 
-    /// <summary>Another leads: the place is kept there.</summary>
+    /// <summary>
+    /// Handles a change of the leader. The owner keeps its position in the queue, and the request continues on the new
+    /// leader.
+    /// </summary>
     private Result GoOn()
     {
         if (_request.Options.IsForwarded)
@@ -154,7 +163,7 @@ internal sealed class LockAcquisition : Write, IDisposable
 
         if (Node.Health.Ending.IsCancellationRequested)
         {
-            // The place is kept, as long as its lease lives: the owner goes on waiting at another node.
+            // The owner keeps its position as long as its lease lives, and continues to wait at another node.
             _visit?.Answered();
             return new Result.Refused(new Problem(
                 ProblemCode.CommitTimeout, "this node stops; the owner keeps its position in the queue when it retries at another node under the same name")
@@ -182,12 +191,13 @@ internal sealed class LockAcquisition : Write, IDisposable
     }
 
     /// <summary>
-    /// The owner holds it: by a lease that was made just now, or by one that it had before, which this request keeps alive, if
-    /// it is not over.
+    /// Confirms that the owner holds the lock. A lease that was just created needs no check. An earlier lease is
+    /// renewed, unless it has expired.
     /// </summary>
     private async Task<Result> ConfirmAsync(OperationResult.LockHeld held, long revision)
     {
-        // A lease's id is the revision that made it. What was kept of an earlier request proves nothing, on a leader that is behind either.
+        // A lease's id is the revision that created it. A stored outcome of an earlier request does not prove that the
+        // lease is alive, not even on a leader that is behind.
         if (!_request.IsReplayed && held.Lease == revision && held.Lease > _seen)
         {
             return _request.Aborted.IsCancellationRequested
@@ -199,7 +209,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         var answer = await Node.Leases.KeepAliveAsync(held.Lease, deadline.Token);
         if (answer is LeaseAnswer.Ending)
         {
-            // Its time was over, and its end is under way: whose the lock is after that is decided anew.
+            // The lease has expired and is being ended. Wait for that, and then try again.
             await Node.Leases.WhenEnded(held.Lease).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -230,7 +240,8 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         if (!_request.IsStillAdmitted)
         {
-            // Its token has ended while it waited. Nobody learns the fence, and the lock passes on.
+            // The token lost its rights during the wait. The fence is not revealed, and the lock passes to the next
+            // owner.
             _visit?.Abandoned(held.Lease);
             return new Result.Refused(Authenticator.Over);
         }
@@ -239,7 +250,10 @@ internal sealed class LockAcquisition : Write, IDisposable
         return new Result.LockHeld(revision, _acquire.Name, _acquire.Owner, held, ttl);
     }
 
-    /// <summary>What was taken under the request's key is over. One key is good for one holding: another is not begun.</summary>
+    /// <summary>
+    /// Rejects a retry whose lock was acquired under its idempotency key and has since been lost. One key acquires a
+    /// lock only once.
+    /// </summary>
     private Result.Refused RefuseLost(long fence)
     {
         _visit?.Answered();

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Gives a lock back, or an owner's place in its queue.</summary>
+/// <summary>Releases a lock, or removes an owner from its queue.</summary>
 internal sealed class LockRelease(Operation.ReleaseLock release)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(release)))
 {
@@ -46,8 +46,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     }
 
     /// <summary>
-    /// Ends the lease of a place, which is right also if its turn has come since. An entry of its own does that, so
-    /// that the release means the same to nodes of every version.
+    /// Leaves the queue by ending the waiter's lease, which is also correct if the waiter has since been granted the
+    /// lock. This is a separate entry, so that the release means the same to nodes of every version.
     /// </summary>
     private async Task<Result> LeaveAsync(RequestContext request, LockWaiter place)
     {
@@ -66,7 +66,9 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
         });
     }
 
-    /// <summary>The owner's place as of the release's revision, so that a replay ends no later wait.</summary>
+    /// <summary>
+    /// Finds the owner in the queue as of the release's revision, so that a replayed release does not end a later wait.
+    /// </summary>
     private LockWaiter? PlaceAt(RequestContext request, long revision)
     {
         if (release is not { Owner: { } owner, Fence: 0, DropGuard: false })

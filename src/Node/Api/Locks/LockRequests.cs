@@ -10,7 +10,7 @@ internal static class LockRequests
 {
     public const int MostGuards = 16;
 
-    /// <summary>Takes a lock, or waits for it.</summary>
+    /// <summary>Acquires a lock, or waits for it.</summary>
     public static async ValueTask AcquireAsync(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
         request.IsRepeatable = true;
@@ -23,7 +23,9 @@ internal static class LockRequests
         while (write.GoesOn);
     }
 
-    /// <summary>Makes the guards of a lock from prefixes in a table; null stands for <c>kv</c>.</summary>
+    /// <summary>
+    /// Validates the guards of a lock and builds them from key prefixes in a table; a null table means <c>kv</c>.
+    /// </summary>
     public static Problem? BindGuards(NodeServices node, string name, IReadOnlyList<string> prefixes, string? table, out ImmutableArray<Guard> guards)
     {
         guards = [.. prefixes.Select(prefix => new Guard(table ?? TableNames.KeyValue, prefix)).Distinct()];
@@ -57,7 +59,9 @@ internal static class LockRequests
             : null;
     }
 
-    /// <summary>Whether the lock has this guard already: whoever took it so before may take it again.</summary>
+    /// <summary>
+    /// Whether the lock already has this guard. An existing guard is accepted even if it ends in <c>*</c>.
+    /// </summary>
     private static bool IsGuarded(NodeServices node, string name, string table, string prefix) =>
         name.Length > 0 && node.LockQueue.Look(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
 }

@@ -6,30 +6,35 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Has the leader propose what a request wants without sending it the request: this node reads it and answers it, and the
-/// leader is spared both. For changes that are the same whatever the rows are.
+/// Forwards a write to the leader as encoded transactions, instead of forwarding the request. This node parses the
+/// request and builds the response, which saves the leader both. It works only for changes that do not depend on the
+/// current rows.
 /// </summary>
 internal abstract class ForwardedProposal
 {
     /// <summary>
-    /// Whether a trace is to follow the request through the leader, which must see the request for that.
+    /// Whether a trace should follow the request through the leader. For that the request itself must be forwarded.
     /// </summary>
     protected virtual bool IsTraced => true;
 
-    /// <summary>Whether the request is one <see cref="Write"/>, which its idempotency key covers whole.</summary>
+    /// <summary>Whether the request is one <see cref="Write"/>, which its idempotency key covers completely.</summary>
     public virtual bool IsSingleWrite => false;
 
-    /// <summary>Tries it.</summary>
-    /// <returns>What became of it; null when it is not to be had: then nothing was done, and the request itself may be sent.</returns>
+    /// <summary>Forwards the transactions and responds, if that is possible.</summary>
+    /// <returns>
+    /// How forwarding ended; null if this path can't be used. Then nothing was changed, and the request itself may be
+    /// forwarded.
+    /// </returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)
     {
-        // An empty node can neither check the request's session token, nor make one for the leader's revision.
+        // A node without any writes can neither check the request's session token, nor make one for the leader's
+        // revision.
         if (request.Node.Consensus.SessionOrigin is null)
         {
             return null;
         }
 
-        // A trace follows the request through the leader, and other durabilities are the leader's to wait for.
+        // The leader needs the request itself to trace it, or to wait for another durability than quorum.
         if ((NodeTrace.IsOn && IsTraced) || request.Options.Durability != Durability.Quorum
             || Transactions(request) is not { } transactions)
         {
@@ -58,14 +63,16 @@ internal abstract class ForwardedProposal
         }
     }
 
-    /// <summary>What to propose; null when that takes a look at the rows.</summary>
+    /// <summary>The transactions to propose; null if building them requires reading the rows.</summary>
     protected abstract IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request);
 
-    /// <summary>Whether this node can tell what the answers mean. It may say no only if nothing was changed.</summary>
+    /// <summary>
+    /// Whether this node can interpret the leader's responses. It may return false only if nothing was changed.
+    /// </summary>
     protected virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] answers, Deadline deadline) => new(true);
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Responds to the request.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="answers">What became of each transaction.</param>
+    /// <param name="answers">The result of each transaction.</param>
     protected abstract ValueTask AnswerAsync(RequestContext request, Proposal[] answers);
 }

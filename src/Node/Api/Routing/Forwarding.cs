@@ -4,38 +4,52 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>How a follower has a request answered by the leader: once, in time, and never in a circle.</summary>
+/// <summary>
+/// Forwards a request from a follower to the leader. A request is forwarded over one hop at most, and is retried within
+/// its deadline only if that can't apply a change twice.
+/// </summary>
 internal static class Forwarding
 {
     private static readonly TimeSpan _shortestPause = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan _longestPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>With less time than this nothing is sent again: cut off under way, what certainly was not done would become unknown.</summary>
+    /// <summary>
+    /// With less time than this left there is no retry, because one that times out would turn "not applied" into
+    /// "unknown".
+    /// </summary>
     private static readonly TimeSpan _leastForAnother = TimeSpan.FromMilliseconds(100);
 
     private static readonly Result _answered = new Result.AnsweredElsewhere();
 
-    /// <summary>As <see cref="TryAsync"/>, for a write. One that another node forwarded goes no further, but waits if this node is about to lead.</summary>
+    /// <summary>
+    /// Like <see cref="TryAsync"/>, for a write. A write that another node forwarded is not forwarded again, but it
+    /// waits if this node is about to lead.
+    /// </summary>
     public static ValueTask<Result?> TryWriteAsync(
         RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal proposal) =>
         request.Options.IsForwarded
             ? RefuseUnlessElectedAsync(request, deadline)
             : TryAsync(request, body, deadline, tries, isRefusedHere, proposal);
 
-    /// <summary>Tries once to have the leader answer.</summary>
+    /// <summary>Makes one attempt to have the leader respond.</summary>
     /// <param name="request">The request.</param>
     /// <param name="body">Its body.</param>
     /// <param name="deadline">How long it may take.</param>
-    /// <param name="tries">How often this was tried before.</param>
-    /// <param name="isRefusedHere">Whether this node led when it was asked, and did not take it.</param>
-    /// <param name="proposal">How the leader may do it without seeing the request; null when it must see it.</param>
-    /// <returns>The result; null when certainly nothing was done and it is worth another try.</returns>
+    /// <param name="tries">The number of earlier attempts.</param>
+    /// <param name="isRefusedHere">
+    /// Whether this node was the leader when it tried the request, and did not accept it.
+    /// </param>
+    /// <param name="proposal">
+    /// A way to forward only the transactions; null if the leader needs the request itself.
+    /// </param>
+    /// <returns>The result; null if the caller should try again.</returns>
     public static async ValueTask<Result?> TryAsync(
         RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRefusedHere, ForwardedProposal? proposal = null)
     {
         var node = request.Node;
 
-        // A request that waits is not sent once its client is gone, so it would be tried until its deadline.
+        // A waiting request is not forwarded once its client is gone, so without this check it would be retried until
+        // its deadline.
         var isAbandoned = request.IsRepeatable && request.Aborted.IsCancellationRequested;
         if (tries > 0 && (isAbandoned || node.Health.Ending.IsCancellationRequested))
         {
@@ -48,7 +62,8 @@ internal static class Forwarding
             var leader = finding.IsCompletedSuccessfully ? finding.Result : await finding.AsTask().WaitAsync(node.Health.Ending);
             if (leader.Id == node.Options.Node)
             {
-                // It came to lead since it was asked; or it does not take anything, since it hands over.
+                // Either this node has just become the leader, and can retry at once; or it accepts nothing because it
+                // is transferring leadership.
                 return isRefusedHere || node.Consensus.Leadership.Role != Role.Leader ? await PauseAsync(request, leader, tries, deadline) : null;
             }
 
@@ -69,6 +84,7 @@ internal static class Forwarding
             {
                 Forwarded.Answered => _answered,
                 Forwarded.NothingDone => await PauseAsync(request, leader, tries, deadline),
+                // In the remaining cases no response came, so the request is retried only if that is harmless.
                 _ when !request.MayChange => await PauseAsync(request, leader, tries, deadline),
                 _ when request.IsRepeatable && !request.Aborted.IsCancellationRequested => await AgainAsync(request, leader, tries, deadline),
                 _ when MayRepeatUnderKey(request, proposal, deadline) =>
@@ -87,7 +103,7 @@ internal static class Forwarding
         }
     }
 
-    /// <summary>The problem of a request that no leader took in time.</summary>
+    /// <summary>The error for a request that no leader responded to in time.</summary>
     public static Problem TooLate(RequestContext request) => request.MayBeDone
         ? new Problem(ProblemCode.CommitTimeout, "the leader did not respond in time; it may be done")
         {
@@ -96,7 +112,7 @@ internal static class Forwarding
         }
         : new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done") { Retryable = true };
 
-    /// <summary>Sends the request itself, and waits no longer than its leader leads.</summary>
+    /// <summary>Forwards the request itself, and stops waiting when that leader is replaced.</summary>
     private static async ValueTask<Forwarded> ForwardAsync(
         RequestContext request, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
     {
@@ -106,7 +122,9 @@ internal static class Forwarding
         return await request.ForwardAsync(leader, body, attempt);
     }
 
-    /// <summary>A write with an idempotency key is sent once more. See <see cref="Write.IsInDoubt"/>.</summary>
+    /// <summary>
+    /// Whether a write with an idempotency key may be sent once more. See <see cref="Write.IsInDoubt"/>.
+    /// </summary>
     private static bool MayRepeatUnderKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
         proposal is { IsSingleWrite: true } && request.Options.IsRepeatable && !request.MayBeDone
         && !deadline.IsOver && !request.Aborted.IsCancellationRequested;
@@ -121,8 +139,8 @@ internal static class Forwarding
     }
 
     /// <summary>
-    /// What this node knows of the leader is behind for a moment after a change: it waits until it knows better, or for a
-    /// while, since the leader may be the right one and not ready yet.
+    /// Backs off before a retry. This node's view of the leader lags briefly after a change, so it waits for news of
+    /// another leader. The wait is limited, because the leader may be the right one and just not ready yet.
     /// </summary>
     private static async ValueTask<Result?> PauseAsync(RequestContext request, Member asked, int tries, Deadline deadline)
     {

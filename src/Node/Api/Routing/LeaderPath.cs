@@ -2,14 +2,19 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The way of a request that only the leader can answer and that is no write of rows.</summary>
+/// <summary>
+/// Runs a request that only the leader can serve and that is not a write of rows: locally if this node leads, and
+/// otherwise by forwarding it.
+/// </summary>
 internal static class LeaderPath
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Runs the request and responds.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="decide">Gives the result on a node that takes itself for the leader; null when it is not.</param>
+    /// <param name="decide">
+    /// Computes the result on a node that believes it leads. It returns null if the node turns out not to.
+    /// </param>
     /// <param name="body">Its body, for the leader.</param>
-    /// <param name="isRepeatable">Whether it may be sent on again and again.</param>
+    /// <param name="isRepeatable">Whether it may be forwarded again when its outcome is unknown.</param>
     public static async ValueTask RunAsync(
         RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide, ReadOnlyMemory<byte> body = default, bool isRepeatable = true)
     {
@@ -18,10 +23,10 @@ internal static class LeaderPath
         for (var tries = 0; ; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
-            var result = (leads ? await decide(request, deadline.Token) : null)
-                ?? (request.Options.IsForwarded
-                    ? new Result.NotLeader()
-                    : await Forwarding.TryAsync(request, body, deadline, tries, isRefusedHere: leads));
+            var result = leads ? await decide(request, deadline.Token) : null;
+            result ??= request.Options.IsForwarded
+                ? new Result.NotLeader()
+                : await Forwarding.TryAsync(request, body, deadline, tries, isRefusedHere: leads);
             if (result is not null)
             {
                 await request.AnswerAsync(result);

@@ -3,20 +3,21 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Proposes an encoded transaction on whichever node leads, once. It spares a caller without idempotency key, fences or table
-/// definitions the objects of <see cref="WritePath"/>.
+/// Proposes an encoded transaction once, on whichever node leads. It is a cheaper alternative to
+/// <see cref="WritePath"/> for writes that need no idempotency key, fences or table definitions.
 /// </summary>
 internal static class ProposalPath
 {
-    /// <summary>Proposes.</summary>
+    /// <summary>Proposes the transaction, locally or through the leader.</summary>
     /// <param name="request">The request.</param>
     /// <param name="transaction">The transaction, encoded.</param>
-    /// <param name="removesMany">Whether it may remove or walk any number of rows. Only the leader knows whether there
-    /// is room for that.</param>
+    /// <param name="removesMany">
+    /// Whether it may remove or scan any number of rows. Only the leader knows whether there is capacity for that.
+    /// </param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="conclude">
-    /// Makes the caller's own answer of what agreement said, or else of a result. So the caller needs no state machine
-    /// for that.
+    /// Builds the caller's response from the proposal or, if there is none, from a result. It saves the caller an async
+    /// state machine.
     /// </param>
     public static async ValueTask<T> RunAsync<T>(
         RequestContext request,
@@ -73,7 +74,7 @@ internal static class ProposalPath
         WorkForWrites.ExamineRemovalAsync(
             request, () => request.Node.MemoryForWrites.ExamineRemoval(request, plan), deadline);
 
-    /// <summary>A transaction that the leader proposes without its request.</summary>
+    /// <summary>Forwards a transaction to the leader without its request.</summary>
     private sealed class ByItself(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal
     {
         public Proposal? Answer { get; private set; }

@@ -3,13 +3,16 @@ using RaftCluster.Node.Consistency;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The way of every read: through the gate, or to the leader.</summary>
+/// <summary>
+/// Runs every read: checks access, waits at the read gate until the local rows are fresh enough, and forwards the read
+/// to the leader if that takes too long.
+/// </summary>
 internal static class ReadPath
 {
-    /// <summary>How long a follower tries by itself before it lets the leader answer.</summary>
+    /// <summary>How long a follower waits for its own rows before it forwards the read to the leader.</summary>
     private static readonly TimeSpan _ownTry = TimeSpan.FromSeconds(1);
 
-    /// <summary>Answers a read.</summary>
+    /// <summary>Runs a read and responds.</summary>
     public static ValueTask RunAsync(RequestContext request, GatedRead read)
     {
         if (RequestAccess.Of(request, read) is { } forbidden)
@@ -48,7 +51,7 @@ internal static class ReadPath
                 return;
             }
 
-            // Only now: the gate has a timer of its own, and most reads need no second one.
+            // The deadline is created only now, because the gate has its own timer and most reads need no second one.
             using var deadline = Deadline.Start(left, node.Time);
             if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRefusedHere: !follows) is { } end)
             {

@@ -5,23 +5,30 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Says who serves the tables that a request touches: their copies, another site, or else this cluster's log.</summary>
+/// <summary>
+/// Decides where a request for a table is served: by the replicas of a table without a leader, by the site that is the
+/// home of its rows, or through this cluster's Raft log.
+/// </summary>
 internal static class RequestRouter
 {
-    /// <summary>Whether any table is served by its copies. Most clusters have none, and their requests need not ask further.</summary>
+    /// <summary>
+    /// Whether any table has no leader. Most clusters have none, so their requests can skip the lookup.
+    /// </summary>
     public static bool HasLeaderless(NodeServices node) => node.Leaderless is { Tables.Leaderless.Count: > 0 };
 
-    /// <summary>The table, if its copies serve it as far as this node knows.</summary>
+    /// <summary>The table, if this node knows it as a table without a leader; otherwise null.</summary>
     public static Table? Leaderless(NodeServices node, string table) => node.Leaderless?.Tables.FindLeaderless(table);
 
-    /// <summary>Finds a table as this node has it.</summary>
+    /// <summary>Finds a table in this node's rows.</summary>
     public static Table? Find(NodeServices node, string table)
     {
         using var rows = node.Store.Read();
         return node.Definitions.Find(rows, table, rows.Position.Revision);
     }
 
-    /// <summary>Finds a table that may have been made a moment ago. Without a leader to ask, this node's definition counts.</summary>
+    /// <summary>
+    /// Finds a table that may have just been created. If no leader can be confirmed, this node's definition is used.
+    /// </summary>
     public static async ValueTask<Table?> FindNewestAsync(RequestContext request, string table)
     {
         using var deadline = request.StartDeadline();
@@ -29,18 +36,21 @@ internal static class RequestRouter
         return Find(request.Node, table);
     }
 
-    /// <summary>Whether the home of a request's rows matters. It does to writes, and to reads that say so.</summary>
+    /// <summary>
+    /// Whether the request may have to be routed by the home of its rows. That applies to writes, to reads that request
+    /// it, and to requests from another site.
+    /// </summary>
     public static bool MayGoHome(RequestContext request) => request.Options.From is not null
         || (request.Node.Store.HasHomes && (request.MayChange || request.Options.Site == SiteChoice.Home));
 
-    /// <summary>This cluster's name among sites; null while it has none.</summary>
+    /// <summary>This cluster's site name; null while it has none.</summary>
     public static string? OwnSiteOf(NodeServices node)
     {
         using var rows = node.Store.Read();
         return OwnSite.Read(rows)?.Name;
     }
 
-    /// <summary>Finds the site that alone writes a row, or why none can.</summary>
+    /// <summary>Finds the route to the one site that may write a row, or the reason why no site can.</summary>
     /// <returns>Null when the table has no homes.</returns>
     public static HomeRoute? HomeOf(RequestContext request, string table, byte[] key)
     {
@@ -48,8 +58,10 @@ internal static class RequestRouter
         return RouteOf(request, rows, table, key);
     }
 
-    /// <summary>Finds the one home of all rows of a request's transactions.</summary>
-    /// <returns>Null when this cluster answers. It refuses those that write another site's rows.</returns>
+    /// <summary>Finds the home that all rows of a request's transactions have in common.</summary>
+    /// <returns>
+    /// Null if the request runs in this cluster, which then rejects the transactions that write another site's rows.
+    /// </returns>
     public static HomeRoute? HomeOf(RequestContext request, IEnumerable<TransactionInput> transactions)
     {
         if (!transactions.All(MeansTheSameThere) || !AreAllowed(request, transactions))
@@ -72,7 +84,7 @@ internal static class RequestRouter
             return null;
         }
 
-        // Each item of a batch is decided by itself, so one row that has no home must not refuse the others.
+        // Each item of a batch is decided by itself, so one row that has no home must not reject the others.
         var refusals = routes.FindAll(static route => route!.Refusal is not null);
         return refusals.Count == 0 || refusals.Count == routes.Count ? routes[0] : null;
 
@@ -100,7 +112,7 @@ internal static class RequestRouter
         var (home, own) = (HomeDefinition.SiteOf(definition.Homes, key)!, OwnSite.Read(rows));
         if (home == own?.Name)
         {
-            // A restored site holds its homes as soon as it leads.
+            // After a restore, a site blocks writes to its own rows from the moment that it leads.
             var isHeld = definition.Sharing.IsHeld || own.Cluster != request.Node.Options.ClusterId;
             return !isHeld ? route : route with
             {
@@ -139,11 +151,17 @@ internal static class RequestRouter
         };
     }
 
-    /// <summary>The home sees this site's token and not the caller's, so a forbidden request stays here, where it is refused.</summary>
+    /// <summary>
+    /// The home sees this site's token and not the caller's, so a forbidden request must stay here, where it is
+    /// rejected.
+    /// </summary>
     private static bool AreAllowed(RequestContext request, IEnumerable<TransactionInput> transactions) =>
         transactions.All(transaction => RequestAccess.OfTransaction(request, transaction) is null);
 
-    /// <summary>Revisions, versions and leases are each cluster's own, in conditions and in rows that are read.</summary>
+    /// <summary>
+    /// Whether a transaction means the same at another site. Revisions, versions and leases differ between clusters,
+    /// both in conditions and in rows that are read.
+    /// </summary>
     private static bool MeansTheSameThere(TransactionInput transaction) =>
         !transaction.OnlyReads
         && !transaction.Leases().Any()

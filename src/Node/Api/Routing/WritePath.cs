@@ -3,13 +3,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The way of every write: proposed here when this node leads, sent to the leader otherwise.</summary>
+/// <summary>
+/// Runs every write: checks access, and then proposes it if this node leads, or forwards it to the leader. It retries
+/// within the deadline when the leader changes.
+/// </summary>
 internal static class WritePath
 {
-    /// <summary>Answers a write.</summary>
+    /// <summary>Runs a write and responds.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="write">What it wants changed.</param>
-    /// <param name="body">The request's body, for a request that must go on to the leader.</param>
+    /// <param name="write">The write.</param>
+    /// <param name="body">The request's body, in case it must be forwarded to the leader.</param>
     public static ValueTask RunAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body) =>
         RequestAccess.Of(request, write) is { } forbidden ? request.RefuseAsync(forbidden) : ServeAsync(request, write, body);
 
@@ -42,7 +45,9 @@ internal static class WritePath
         }
     }
 
-    /// <summary>Gives the caller only a result that is final.</summary>
+    /// <summary>
+    /// Responds with a final result, waits for a pending one, and sends nothing if the write is to be run again.
+    /// </summary>
     private static ValueTask FinishAsync(RequestContext request, Result result) => result switch
     {
         Result.Pending pending => AwaitAsync(request, pending),
@@ -52,13 +57,13 @@ internal static class WritePath
 
     private static async ValueTask AwaitAsync(RequestContext request, Result.Pending pending) => await FinishAsync(request, await pending.Final);
 
-    /// <summary>The name of a request whose outcome is to be kept; null when it has none.</summary>
+    /// <summary>The key under which the request's outcome is stored; null when it has none.</summary>
     /// <param name="request">The request.</param>
     /// <param name="body">Its body.</param>
     private static IdempotencyOptions? KeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key ? Proposals.KeyOf(request, key, request.HashOf(body)) : null;
 
-    /// <summary>One write, proposed without its request.</summary>
+    /// <summary>Forwards one write to the leader without its request.</summary>
     private sealed class ByItself(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
     {
         public override bool IsSingleWrite => true;

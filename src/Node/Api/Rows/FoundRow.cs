@@ -4,11 +4,13 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What the read of one row found.</summary>
-/// <param name="Problem">Why there is nothing to show; null when there is.</param>
-/// <param name="Table">The row's table; null when the read did not come so far.</param>
-/// <param name="Row">The row. It is null without a problem only if the table has no leader: then its copies must be asked.</param>
-/// <param name="Conflicts">How many versions stand beside the one that is shown.</param>
+/// <summary>The result of reading one row.</summary>
+/// <param name="Problem">The error; null if the read succeeded.</param>
+/// <param name="Table">The row's table; null if the read failed before the table was found.</param>
+/// <param name="Row">
+/// The row. If both it and the problem are null, the table has no leader, and the caller must query its replicas.
+/// </param>
+/// <param name="Conflicts">The number of concurrent versions besides the one that is returned.</param>
 internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, Row? Row = null, int Conflicts = 0)
 {
     /// <summary>Reads a row from a view that was taken after the read gate opened.</summary>
@@ -27,7 +29,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
 
         if (found.Definition.Leaderless is not null)
         {
-            // It was made while this request came here, or had no leader at that revision.
+            // The table was created while this request was on its way, or had no leader at that revision.
             return new(query.Revision is null ? null : CopyRefusals.NoHistory(), found);
         }
 
@@ -38,7 +40,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
         return new(problem, found, row, found.Definition.Sites.IsEmpty ? 0 : CountOthers(view, found, key, at));
     }
 
-    /// <summary>How many versions stand beside the one that is shown.</summary>
+    /// <summary>Counts the concurrent versions of a shared row besides the one that is returned.</summary>
     public static int CountOthers(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
     {
         var place = SharedRows.KeyOf(table.Name, key);

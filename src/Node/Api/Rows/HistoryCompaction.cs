@@ -3,11 +3,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Drops the history below a revision, or beyond an age.</summary>
-/// <param name="revision">The oldest revision that stays readable; 0 when an age says it.</param>
+/// <summary>
+/// The write that compacts history: it drops the revisions below a given one, or those older than a given age.
+/// </summary>
+/// <param name="revision">The oldest revision that stays readable; 0 when an age is given.</param>
 /// <param name="age">How long a revision stays readable after the next one; null when a revision is named.</param>
-/// <param name="raises">Whether a revision that has not happened happens now.</param>
-/// <param name="isForced">Whether history goes that subscriptions hold.</param>
+/// <param name="raises">
+/// Whether to raise the current revision to <paramref name="revision"/> if that is in the future.
+/// </param>
+/// <param name="isForced">Whether to also drop history that subscriptions hold.</param>
 internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raises, bool isForced) : Write
 {
     public const string Force = "force";
@@ -18,7 +22,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     private IReadOnlyList<string> _heldBy = [];
 
     /// <summary>
-    /// Lowers a floor that a client asks for to what subscriptions hold. Other sites hold nothing against it.
+    /// Lowers the requested oldest revision so that the history which subscriptions hold stays. Other sites do not hold
+    /// history against a client's request.
     /// </summary>
     public static HeldHistory Hold(NodeServices node, IRowReader rows, long floor) => HeldHistory.Of(
         rows, node.HistoryHolders, floor, node.Consensus.Clock.GetUtcNow(),
@@ -28,7 +33,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
         Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
 
-    /// <summary>Refuses arguments that do not go together.</summary>
+    /// <summary>Rejects arguments that do not go together.</summary>
     public static Problem? Check(long revision, TimeSpan? age, bool raises) => (revision > 0, age is not null) switch
     {
         (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),

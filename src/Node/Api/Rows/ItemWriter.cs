@@ -9,27 +9,27 @@ namespace RaftCluster.Node.Api;
 internal static class ItemWriter
 {
     /// <summary>Writes one row.</summary>
-    /// <param name="json">Where to.</param>
+    /// <param name="json">The writer.</param>
     /// <param name="row">The row.</param>
-    /// <param name="form">How its value is shown.</param>
-    /// <param name="keysOnly">Without its value.</param>
+    /// <param name="form">How its value is formatted.</param>
+    /// <param name="keysOnly">Whether to omit its value.</param>
     public static void Write(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly) =>
         WriteShown(json, Show(row, form, keysOnly), form, keysOnly, ttlMs: null, conflicts: 0);
 
-    /// <summary>A row with the value that its item has.</summary>
+    /// <summary>Returns the row with its value formatted for the response.</summary>
     public static Row Show(Row row, RowForm form, bool keysOnly)
     {
         var value = keysOnly ? default : form.ValueOf(row);
         return value.Equals(row.Value) ? row : row with { Value = value };
     }
 
-    /// <summary>Writes what <see cref="Show"/> made of a row.</summary>
-    /// <param name="json">Where to.</param>
+    /// <summary>Writes a row that <see cref="Show"/> has formatted.</summary>
+    /// <param name="json">The writer.</param>
     /// <param name="row">The row.</param>
-    /// <param name="form">How its value is shown.</param>
-    /// <param name="keysOnly">Without its value.</param>
-    /// <param name="ttlMs">The time that is left; null for a row that stays.</param>
-    /// <param name="conflicts">How many other versions are open.</param>
+    /// <param name="form">How its value is formatted.</param>
+    /// <param name="keysOnly">Whether to omit its value.</param>
+    /// <param name="ttlMs">The remaining time to live; null for a row that does not expire.</param>
+    /// <param name="conflicts">The number of other concurrent versions.</param>
     public static void WriteShown(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly, long? ttlMs, int conflicts)
     {
         json.WriteStartObject();
@@ -62,7 +62,9 @@ internal static class ItemWriter
         json.WriteEndObject();
     }
 
-    /// <summary>JSON and text stay what they are; other bytes go as base64, under a name that says so.</summary>
+    /// <summary>
+    /// JSON and text are written as they are. Other bytes are written as base64, in the member <c>value64</c>.
+    /// </summary>
     private static void WriteValue(Utf8JsonWriter json, ReadOnlySpan<byte> value, bool isJson)
     {
         if (isJson)

@@ -4,15 +4,18 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a key, or the beginning of one, may be.</summary>
+/// <summary>Validates keys, range bounds and prefixes.</summary>
 internal static class Keys
 {
     /// <summary>Checks a key, a bound or a prefix.</summary>
     /// <param name="field">What the key is called in the request.</param>
     /// <param name="key">The key; null when an escape in it was malformed.</param>
     /// <param name="mayBeEmpty">Whether it is a bound or a prefix, not a key.</param>
-    /// <param name="table">The table: the keys of <c>kv</c> are any bytes, as etcd's clients write them. Null for what is no row.</param>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <param name="table">
+    /// The table, because keys of <c>kv</c> may be any bytes, as etcd's clients write them. Null for a name that is not
+    /// a row's key.
+    /// </param>
+    /// <returns>The error; null if the key is valid.</returns>
     public static Problem? Check(string field, byte[]? key, bool mayBeEmpty, string? table = null)
     {
         var isOpaque = table == TableNames.KeyValue;

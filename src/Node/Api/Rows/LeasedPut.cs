@@ -2,7 +2,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A put of a row that goes when its lease ends: <c>?ttl=30s</c> makes one for it, <c>?lease=ID</c> names one.</summary>
+/// <summary>
+/// A put of a row that is removed when its lease ends. <c>?ttl=30s</c> creates a lease for it, and <c>?lease=ID</c>
+/// names an existing one.
+/// </summary>
 internal sealed class LeasedPut(
     string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseChoice lease, Precondition when)
     : PlainWrite(Encode(table, key, value, contentType, lease, when))
@@ -37,7 +40,7 @@ internal sealed class LeasedPut(
     private static byte[] Encode(
         string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseChoice lease, Precondition when)
     {
-        // When the condition does not hold, the row's revision is answered, for which its value need not be read.
+        // If the condition fails, the response needs the row's revision but not its value.
         var found = new Operation.Range(table, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true);
         return EntryCodec.EncodeTransaction(new Transaction(
             [],

@@ -3,10 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a value's media type may be, whatever way it comes: it goes out again as a header.</summary>
+/// <summary>Validates the media type of a value from any protocol. It must be safe to send back as a header.</summary>
 internal static class MediaTypes
 {
-    /// <summary>What is wrong with one; null when nothing is.</summary>
+    /// <summary>Returns an error message, or null if the type is valid.</summary>
     public static string? Check(string type) =>
         Encoding.UTF8.GetByteCount(type) > FieldLimits.MaximumContentTypeLength ? $"has more than {FieldLimits.MaximumContentTypeLength} bytes"
         : type.Length == 0 || type.AsSpan().ContainsAnyExceptInRange(' ', '~') ? "is empty, or has other characters than those of printable ASCII"

@@ -6,14 +6,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Where a page ended: <c>next</c> and <c>after</c>. Pins the revision, so that all pages are of one view, and is
-/// good for the query it came from alone. Opaque; base64url over
+/// The token that continues a list on its next page: <c>next</c> in a response, and <c>after</c> in a request. It pins
+/// the revision, so that all pages show the same state, and is valid only for its own query. It is base64url of
 /// <code>
 /// format:u8 (1), revision:i64, query:u64 (its hash), key (to the check), check:48 bits
 /// format:u8 (2), revision:i64, query:u64 (its hash), hash of the key:128 bits, the key's first 1,000 bytes, check:48 bits
 /// </code>
-/// The second is for keys of more than 1,024 bytes, since an address has no room for those; the first is for all others.
-/// all big-endian; the check is the upper part of XxHash3 over what stands before it.
+/// Format 2 is for keys of more than 1,024 bytes, which do not fit into a URL; format 1 is for all others.
+/// Numbers are big-endian. The check is the upper part of the XxHash3 of the bytes before it.
 /// </summary>
 /// <param name="Revision">The revision that every page shows.</param>
 /// <param name="Query">The hash of the query.</param>
@@ -33,7 +33,10 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     /// <summary>Whether <see cref="Key"/> is only the beginning of the key.</summary>
     public bool IsShortened => KeyHash is not null;
 
-    /// <summary>The token with its whole key, which is looked for among the rows; itself when it has that, or when there is no such row.</summary>
+    /// <summary>
+    /// Restores the complete key of a shortened token by searching the rows. Returns the token unchanged if it is not
+    /// shortened, or if no row matches.
+    /// </summary>
     public PageToken Complete(IRowReader rows, string table)
     {
         if (KeyHash is not { } hash)

@@ -4,43 +4,46 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Which rows a request for a range means, and how it wants them.</summary>
+/// <summary>A request for a range of rows: which rows it selects, and how they are returned.</summary>
 internal sealed record RangeQuery
 {
-    /// <summary>The table whose rows are meant.</summary>
+    /// <summary>The table to read.</summary>
     public string Table { get; init; } = TableNames.KeyValue;
 
-    /// <summary>What the rows must be like.</summary>
+    /// <summary>The filters that the rows must match.</summary>
     public ImmutableArray<Where> Filters { get; init; } = [];
 
-    /// <summary>All keys that are meant.</summary>
+    /// <summary>The complete range of keys, over all pages.</summary>
     public KeyRange Range { get; init; }
 
-    /// <summary>The most rows in the answer; null for all.</summary>
+    /// <summary>The maximum number of rows in the response; null for all.</summary>
     public int? Limit { get; init; }
 
     /// <summary>Where the page before this one ended; null for the first page.</summary>
     public PageToken? After { get; init; }
 
-    /// <summary>Without the values.</summary>
+    /// <summary>Whether to omit the values.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>The number of rows alone.</summary>
+    /// <summary>Whether to return only the number of rows.</summary>
     public bool CountOnly { get; init; }
 
-    /// <summary>From the last key to the first.</summary>
+    /// <summary>Whether to list from the last key to the first.</summary>
     public bool Descending { get; init; }
 
-    /// <summary>The revision that was asked for; null for the newest.</summary>
+    /// <summary>The requested revision; null for the newest.</summary>
     public long? Revision { get; init; }
 
-    /// <summary>What a page token is bound to: two queries of one hash show the same rows in the same order and form.</summary>
+    /// <summary>
+    /// The hash that a page token is bound to. Queries with the same hash return the same rows in the same order and
+    /// form.
+    /// </summary>
     public ulong Hash { get; init; }
 
     /// <summary>The keys from <see cref="After"/> on.</summary>
     public KeyRange Rest => After is { } page ? Continue(page.Key) : Range;
 
-    /// <summary>The keys behind <paramref name="key"/>, in the query's order.</summary>
+    /// <summary>The keys after <paramref name="key"/>, in the query's order.</summary>
     public KeyRange Continue(ReadOnlyMemory<byte> key) =>
         Descending ? Range with { End = key } : Range with { Start = (byte[])[.. key.Span, 0] };
 

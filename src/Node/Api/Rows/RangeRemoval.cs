@@ -3,17 +3,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A write that removes the rows of a range, in one revision: few of them one by one, and many together, for which nobody waits and which
-/// needs no room. A cluster that has members of an older version removes many one by one too.
+/// A write that removes the rows of a range in one revision. A few rows are removed one by one. Many are removed
+/// together by a <see cref="Clearing"/>, which blocks no other write and needs no disk space. While the cluster has
+/// members of an older version, many rows are also removed one by one.
 /// </summary>
 /// <param name="table">The table's name.</param>
 /// <param name="range">The keys.</param>
 internal abstract class RangeRemoval(string table, KeyRange range) : Write
 {
-    /// <summary>So many rows are removed one by one: that holds nobody up, and takes little room.</summary>
+    /// <summary>Up to this many rows are removed one by one, which is quick and takes little disk space.</summary>
     private const int MostOneByOne = 1_000;
 
-    /// <summary>And only so many bytes of them, because each is copied into history at once.</summary>
+    /// <summary>The limit on their bytes, because each such row is copied into history immediately.</summary>
     private const int MostBytesOneByOne = 8 << 20;
 
     private bool _isOlder;
@@ -27,10 +28,10 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <inheritdoc/>
     public sealed override bool RemovesMany => true;
 
-    /// <summary>What must be true, and what is done besides.</summary>
+    /// <summary>The conditions of the removal, and the other operations that are applied with it.</summary>
     protected abstract Transaction First { get; }
 
-    /// <summary>All of it as every version can apply it.</summary>
+    /// <summary>The complete transaction with the rows removed one by one, which every version can apply.</summary>
     protected virtual byte[] OneByOne => EntryCodec.EncodeTransaction(
         First with { Then = First.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)) });
 
@@ -48,9 +49,18 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     protected virtual bool NeedsClearing(IStateMachine store) => false;
 
     /// <inheritdoc/>
-    public sealed override bool TryOlder() => !_isOlder && (_isOlder = true);
+    public sealed override bool TryOlder()
+    {
+        if (_isOlder)
+        {
+            return false;
+        }
 
-    /// <summary>How much a range holds; null when that is little, so that its rows are removed one by one.</summary>
+        _isOlder = true;
+        return true;
+    }
+
+    /// <summary>Measures a range. Returns null when it is small enough for its rows to be removed one by one.</summary>
     internal static KnownSize? Measure(IStateMachine store, string table, KeyRange range)
     {
         KnownSize counted;
@@ -66,7 +76,8 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
                 rows.Position.Revision, first.Rows <= MostOneByOne ? first : rows.SizeOf(table, range));
         }
 
-        // Counting took a while: what was written meanwhile is added here, and not where others wait for it.
+        // Counting took a while. Add what was written meanwhile here, rather than during apply, where other writes
+        // would wait.
         using var newer = store.Read();
         return new KnownSize(newer.Position.Revision, newer.SizeOf(table, range, known: counted));
     }

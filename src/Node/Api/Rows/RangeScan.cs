@@ -4,32 +4,35 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Goes through the rows of a range: counts them, or writes them in slices.</summary>
+/// <summary>
+/// Scans the rows of a range, to count them or to write them into a response. The response is written in slices, each
+/// from a new view of the store at the same revision.
+/// </summary>
 internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
 {
     /// <summary>
-    /// How much is written under one view. A reader may take its time, and a view that is held for that long
-    /// would keep the storage from cleaning up: so it gets a new one for each slice, at the same revision.
+    /// How many bytes are written from one view. A client may read slowly, and a view that stays open that long would
+    /// keep the storage from cleaning up.
     /// </summary>
     private const long SliceBytes = 256 << 10;
 
-    /// <summary>How much is read under one view, when filters let little of it out.</summary>
+    /// <summary>How many bytes are read from one view, when filters let few rows through.</summary>
     private const long SliceBytesRead = 4 << 20;
 
-    /// <summary>How many rows are counted before the clock is looked at.</summary>
+    /// <summary>How many rows are counted between checks of the clock.</summary>
     private const int RowsAtOnce = 1000;
 
     private RangeQuery _query = asked;
     private RowForm _form = null!;
     private RowFilter? _filter;
 
-    /// <summary>How the rows are shown.</summary>
+    /// <summary>How the rows are formatted.</summary>
     public RowForm Form => _form;
 
-    /// <summary>Where the rows begin.</summary>
+    /// <summary>The first slice.</summary>
     public Slice First => new(_query.Rest, _query.Limit ?? long.MaxValue, LastKey: default, HasMore: false, IsEnd: false);
 
-    /// <summary>Begins with a view that was taken after the read gate opened.</summary>
+    /// <summary>Starts the scan with a view that was taken after the read gate opened.</summary>
     /// <returns>Why the rows can't be read; null when they can.</returns>
     public Problem? Begin(RequestContext request, IRowReader view)
     {
@@ -91,8 +94,8 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     }
 
     /// <summary>
-    /// The token of the next page, found before the page is written: lines have no place for it but a header, and a
-    /// header goes out first.
+    /// Finds the token of the next page before this page is written. A response of JSON lines can carry it only in a
+    /// header, which is sent first.
     /// </summary>
     public async ValueTask<string?> FindEndOfPageAsync(RequestContext request, Pace pace, IRowReader view, long revision, int limit)
     {
@@ -120,7 +123,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
         return null;
     }
 
-    /// <summary>Writes as many rows as one view is held for.</summary>
+    /// <summary>Writes one slice of rows from a view, and returns where the next slice starts.</summary>
     public async ValueTask<Slice> WriteSliceAsync(RequestContext request, Pace pace, RangeWriter rows, IRowReader view, long revision, Slice slice)
     {
         var end = rows.Written + SliceBytes;
@@ -175,7 +178,7 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
         return null;
     }
 
-    /// <summary>Finds the table, and what the filters mean in it.</summary>
+    /// <summary>Finds the table, and binds the filters to its columns.</summary>
     private Problem? Bind(RequestContext request, IRowReader view)
     {
         if (request.Node.Definitions.Find(view, _query.Table, read.In(view)) is not { } table)
@@ -201,6 +204,6 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
 
     private bool IsMeant(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));
 
-    /// <summary>How far the answer has come.</summary>
+    /// <summary>The progress of the response: the remaining keys, and how many more rows may be written.</summary>
     public readonly record struct Slice(KeyRange Range, long Left, ReadOnlyMemory<byte> LastKey, bool HasMore, bool IsEnd);
 }

@@ -9,7 +9,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
 {
     private SharedRangeSteps? _steps;
 
-    /// <summary>A table that somebody defined must be there.</summary>
+    /// <summary>A user-defined table must exist.</summary>
     protected override Transaction First => TableName == TableNames.KeyValue
         ? new Transaction([], [], [], [])
         : new Transaction(
@@ -40,7 +40,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
         Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
         Outcome.Transacted { Succeeded: false } none =>
             new Result.Refused(TableChecks.Absent(TableName) with { Revision = none.Revision }),
-        // The table was made while this request came here, and its rows are not in the log.
+        // The table was created without a leader while this request was on its way, so its rows are not in the log.
         Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] } when RequestRouter.Leaderless(request.Node, TableName) is { } made =>
             new Result.Refused(CopyRefusals.NoRangeDelete(made)),
         Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>

@@ -6,11 +6,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Writes rows as one JSON object with a list, or as one object a line.</summary>
+/// <summary>Writes rows into a response, as one JSON object with a list, or as one object per line.</summary>
 internal sealed class RangeWriter(
     IBufferWriter<byte> output, bool lines, bool keysOnly, RowForm form, ResponseSlice share) : IDisposable
 {
-    /// <summary>About what a row takes in a list beside its key and value.</summary>
+    /// <summary>The approximate size of an item without its key and value.</summary>
     private const int ItemBytes = 100;
 
     private readonly Utf8JsonWriter _json = new(output, JsonText.Options);
@@ -18,7 +18,8 @@ internal sealed class RangeWriter(
     private long _flushed;
     private long _sliceStart;
 
-    // From the first row with a lease on, rows wait here, so that one question finds the times of all their leases.
+    // From the first row with a lease on, rows are buffered here, so that one query finds the times of all their
+    // leases.
     private List<Row>? _held;
     private long _heldBytes;
     private long _heldRoom;
@@ -26,10 +27,10 @@ internal sealed class RangeWriter(
     /// <summary>How many bytes were written.</summary>
     public long Written => _flushed + _json.BytesCommitted + _json.BytesPending + _heldBytes;
 
-    /// <summary>The leases of the rows that wait for <see cref="Release"/>; null when none waits.</summary>
+    /// <summary>The leases of the rows that are buffered until <see cref="Release"/>; null when none are.</summary>
     public IEnumerable<long>? Leases => _held?.Select(static row => row.Lease).Where(static lease => lease > 0);
 
-    /// <summary>Begins the answer.</summary>
+    /// <summary>Begins the response.</summary>
     public void Begin(long revision)
     {
         if (!lines)
@@ -41,9 +42,9 @@ internal sealed class RangeWriter(
     }
 
     /// <summary>
-    /// Writes one row, with the time that is left if it expires. A row with a lease waits for that time.
+    /// Writes one row, with its remaining time if it expires. A row with a lease is buffered until that time is known.
     /// </summary>
-    /// <returns>False when the slice must end before this row, for lack of room.</returns>
+    /// <returns>False when the slice must end before this row, because its memory budget is used up.</returns>
     public bool Write(Row row, long? ttlMs = null, int conflicts = 0)
     {
         // The table's defaults can make a short row long.
@@ -67,7 +68,7 @@ internal sealed class RangeWriter(
         return true;
     }
 
-    /// <summary>Writes the rows that wait.</summary>
+    /// <summary>Writes the buffered rows.</summary>
     /// <param name="times">The milliseconds that their leases have left, as far as they are known.</param>
     public void Release(Dictionary<long, long> times)
     {
@@ -79,7 +80,7 @@ internal sealed class RangeWriter(
         (_held, _heldBytes, _heldRoom) = (null, 0, 0);
     }
 
-    /// <summary>Ends the answer.</summary>
+    /// <summary>Ends the response.</summary>
     /// <param name="next">The token of the next page; null for none.</param>
     public void End(string? next)
     {

@@ -11,7 +11,9 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.OfRow(request, caller, TableName, rowKey);
 
-    /// <summary>A short patch of a long row is slow to apply, so it takes a turn as a large write does.</summary>
+    /// <summary>
+    /// A short patch of a long row is slow to apply, so its work is measured, and it is throttled like a large write.
+    /// </summary>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {

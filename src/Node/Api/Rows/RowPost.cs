@@ -5,7 +5,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Puts a JSON row under a key that is made: the revision, or a UUID of the leader.</summary>
+/// <summary>Inserts a JSON row under a generated key: the revision, or a UUID that the leader generates.</summary>
 internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease) : TableWrite(table)
 {
     /// <inheritdoc/>
@@ -36,13 +36,13 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
 
-    /// <summary>The result, with the key that was made.</summary>
+    /// <summary>The result, with the generated key.</summary>
     public static Result Inserted(string table, Outcome outcome) => outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
         ? new Result.Inserted(table, Encoding.ASCII.GetString(written.Key.Span), outcome.Revision, written.Version, written.Lease)
         : throw new InvariantException($"no answer for {outcome}");
 }
 
-/// <summary>Puts bytes of any kind under a UUID of the leader.</summary>
+/// <summary>Inserts arbitrary bytes under a UUID that the leader generates.</summary>
 internal sealed class ValuePost(string table, byte[] value, string? contentType, LeaseChoice lease) : TableWrite(table)
 {
     /// <inheritdoc/>

@@ -34,7 +34,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             return Plan.Refuse(refused);
         }
 
-        // Where the cluster makes the keys, a row that is not there can only be imported.
+        // If the keys are revisions, a put may create a row only when it imports it.
         var made = found.Definition.Key == TableKey.Revision && !IsImport
             ? Condition.From(found.Name, key, Precondition.Exists)
             : null;
@@ -68,7 +68,9 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => Refusals.LeaseField(failed);
 
-    /// <summary>A key that the cluster may still make would lose its row to a later insert.</summary>
+    /// <summary>
+    /// Rejects an imported key that the cluster may still generate, because a later insert would overwrite its row.
+    /// </summary>
     private Problem? CheckImportedKey(RequestContext request, Table found)
     {
         if (!IsImport || found.Definition.Key != TableKey.Revision)

@@ -3,7 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A write of one row of <c>kv</c> that is the same whatever the rows are: a value that is put, or a row that is removed.</summary>
+/// <summary>
+/// A put or a delete of one row of <c>kv</c>. Its transaction does not depend on the current rows, so it is encoded in
+/// advance.
+/// </summary>
 /// <param name="key">The row's key.</param>
 /// <param name="transaction">The transaction, encoded.</param>
 internal sealed class RowWrite(byte[] key, byte[] transaction) : Write

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Api;
 /// <param name="range">The keys.</param>
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {
-    /// <summary>A range of this size still goes in one revision.</summary>
+    /// <summary>A range up to this size is removed in one revision.</summary>
     private static readonly TableSize _atOnce = new(10_000, 16 << 20);
 
     private static readonly TableSize _step = new(1_000, 4 << 20);
@@ -27,10 +27,10 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
             && EndOf(rows, range, _atOnce) is not null;
     }
 
-    /// <summary>Proposes the steps. The last one keeps its outcome under the request's key.</summary>
+    /// <summary>Proposes the steps. Only the last one stores its outcome under the request's idempotency key.</summary>
     public async ValueTask<Decision> RunAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        // A request that comes again must not remove what was written since.
+        // A retry must not remove what was written since the first attempt.
         if (await Proposals.CatchUpAsync(request, key, deadline) is { } answered)
         {
             return answered;
@@ -44,7 +44,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
                 end = EndOf(rows, rest, _step);
             }
 
-            // Each step has the request's time, so a long range is not left half done.
+            // Each step gets the request's full timeout, so that a long range is not left half removed.
             using var limit = request.StartDeadline();
             var step = new RangeWrite(table, rest with { End = end ?? rest.End });
             var decision = await Proposals.DecideAsync(request, step, end is null ? key : null, limit);
@@ -72,7 +72,9 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
         Detail = $"the range is removed in steps, and {Removed} rows are gone. The next step failed: {why.Detail}",
     };
 
-    /// <summary>The first key behind a size of rows; null when the range has no more than that.</summary>
+    /// <summary>
+    /// The first key after the rows that reach the given size; null when the range is no larger than that.
+    /// </summary>
     private ReadOnlyMemory<byte>? EndOf(IRowReader rows, KeyRange keys, TableSize most)
     {
         var size = default(TableSize);

@@ -5,14 +5,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The delete of a row outside <c>kv</c>. The log has no rows of a table without a leader, so a node that has yet to hear of such a table
-/// must not propose this: the answer would be that there is no such row.
+/// Deletes a row outside <c>kv</c>. The log has no rows of a table without a leader, so a node that does not know of
+/// such a table yet must not report that the row is absent.
 /// </summary>
 internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 {
     private static readonly TimeSpan _longestCatchUp = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The delete of a row of any table.</summary>
+    /// <summary>Creates the write that deletes a row of any table.</summary>
     public static Write Of(string table, byte[] key, Precondition when)
     {
         var delete = new RowWrite(key, EntryCodec.EncodeTransaction(new Command.Delete(table, key, when)));
@@ -40,7 +40,7 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
             return true;
         }
 
-        // The table that this node knows may have been dropped, and made again without a leader.
+        // The table that this node knows may have been dropped, and created again without a leader.
         if (request.Node.Store.Applied.Revision < outcome.Revision)
         {
             using var catchUp = Deadline.Start(TimeSpan.FromTicks(Math.Min(_longestCatchUp.Ticks, deadline.Left.Ticks / 2)), request.Node.Time);
@@ -61,7 +61,7 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     private static bool FoundNoRow(Outcome outcome) =>
         ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Refused { RowRevision: 0 };
 
-    /// <summary>Null when this node knows no such table.</summary>
+    /// <summary>Whether the table has a leader; null when this node does not know the table.</summary>
     private bool? HasLeader(RequestContext request)
     {
         using var rows = request.Node.Store.Read();

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A write of one row that its table's definition decides about.</summary>
+/// <summary>A write of one row that is validated against its table's definition before it is proposed.</summary>
 /// <param name="table">The table's name.</param>
 internal abstract class TableWrite(string table) : Write
 {
@@ -14,21 +14,29 @@ internal abstract class TableWrite(string table) : Write
     public sealed override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
-        return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is not { } found ? Plan.Refuse(TableChecks.Absent(table))
-            // It was made while this request came here.
-            : found.Definition.Leaderless is not null ? Plan.Refuse(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
-            : Prepare(request, found, request.TakeMoment());
+        if (request.Node.Definitions.Find(rows, table, rows.Position.Revision) is not { } found)
+        {
+            return Plan.Refuse(TableChecks.Absent(table));
+        }
+
+        if (found.Definition.Leaderless is not null)
+        {
+            // The table was created without a leader while this request was on its way.
+            return Plan.Refuse(TableChecks.NeedsLeader(table, "table") with { Retryable = true });
+        }
+
+        return Prepare(request, found, request.TakeMoment());
     }
 
     /// <summary>Decides what to propose.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="found">The table, as it stands here.</param>
-    /// <param name="moment">What defaults are settled to.</param>
+    /// <param name="found">The table, as this node has it.</param>
+    /// <param name="moment">The time that default values are computed from.</param>
     protected abstract Plan Prepare(RequestContext request, Table found, Moment moment);
 
     /// <summary>
-    /// A transaction that requires the table to be as it was found, and does one thing if conditions hold; otherwise it
-    /// finds how the row stands, for the refusal.
+    /// Builds a transaction that requires an unchanged table definition, and applies one operation if the conditions
+    /// hold. Otherwise it reads the row's revision, for the error.
     /// </summary>
     protected static Plan Propose(Table found, ReadOnlyMemory<byte> key, ReadOnlySpan<Condition?> conditions, Operation operation)
     {
@@ -48,11 +56,11 @@ internal abstract class TableWrite(string table) : Write
             when.Count == 0 ? [] : [new Operation.Range(found.Name, key, (byte[])[.. key.Span, 0], Limit: 1, KeysOnly: true)])));
     }
 
-    /// <summary>The revision of the row that stood against the write; 0 when there was none.</summary>
+    /// <summary>The revision of the row that failed the write's condition; 0 if the row did not exist.</summary>
     protected static long RowRevisionOf(Outcome.Transacted refused) =>
         refused.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
 
-    /// <summary>Refuses a value that is too long as it would be kept.</summary>
+    /// <summary>Rejects a value that is too long in its stored form.</summary>
     public static Problem? CheckLength(RequestContext request, byte[] value) =>
         value.Length <= request.Node.Options.MaxValue
         ? null

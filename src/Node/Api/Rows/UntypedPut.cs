@@ -3,14 +3,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A put whose media type nobody stated: <c>curl -d</c> then calls every body a form. A row that has a type keeps it.
+/// A put whose client specified no real media type: <c>curl -d</c> labels every body as a form. An existing row keeps
+/// its type.
 /// </summary>
 /// <param name="table">The row's table.</param>
 /// <param name="key">Its key.</param>
-/// <param name="put">Makes the put with a type.</param>
+/// <param name="put">Creates the put with a given type.</param>
 internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> put) : Write
 {
-    /// <summary>What curl says.</summary>
+    /// <summary>The media type that curl sends by default.</summary>
     public const string Form = "application/x-www-form-urlencoded";
 
     private Write _put = put(Form);

@@ -7,14 +7,15 @@ using RaftCluster.StateMachine.Idempotency;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The idempotency keys of a write whose home may move between its tries. Only the site that applied a write has its
-/// outcome. So this site notes a key before it sends the write, and a later try first asks the homes since that note.
+/// The idempotency keys of a write to a row with a home (the one site that may write it). The home can change between
+/// two attempts, and only the site that applied the write has its outcome. So this site stores a marker before it sends
+/// the write, and a retry first queries every site that has been the home since that marker.
 /// </summary>
-/// <param name="Note">The name of the note, which is kept as the outcome of an empty transaction.</param>
-/// <param name="Outcomes">The names under which this site keeps the outcomes if it applies the write itself.</param>
+/// <param name="Note">The key of the marker, which is stored as the outcome of an empty transaction.</param>
+/// <param name="Outcomes">The keys under which this site stores the outcomes if it applies the write itself.</param>
 internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> Outcomes)
 {
-    /// <summary>No client's key has a control character.</summary>
+    /// <summary>Can't collide with a client's key, which never has a control character.</summary>
     private const string NotePrefix = "\t";
 
     /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
@@ -23,7 +24,7 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
             ? new(options with { Key = NotePrefix + options.Key }, [options.Key])
             : null;
 
-    /// <summary>The keys of a batch, which is noted as a whole; null when no item has one.</summary>
+    /// <summary>The keys of a batch, which gets a single marker; null when no item has a key.</summary>
     public static HomeKeys? Of(RequestContext request, BatchItem[] items, ReadOnlySpan<byte> body)
     {
         var names = items.Select(item => BatchWrite.KeyOf(request, item)).OfType<IdempotencyOptions>().ToList();
@@ -57,9 +58,10 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
             rows.FindKept(Note with { Key = name }) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } });
     }
 
-    /// <summary>Finds the note of an earlier try, or makes one if the write is to go to another site.</summary>
-    /// <returns>The revision of an earlier try's note, or why the write can't go on. Both are null for a first
-    /// try.</returns>
+    /// <summary>Finds the marker of an earlier attempt, or stores one if the write will go to another site.</summary>
+    /// <returns>
+    /// The revision of the earlier marker, or the error that ends the write. Both are null for a first attempt.
+    /// </returns>
     public async ValueTask<(long? Earlier, Problem? Refusal)> NoteAsync(
         RequestContext request, HomeRoute route, Deadline deadline)
     {
@@ -87,7 +89,7 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
         };
     }
 
-    /// <summary>The other sites that were the row's home since a revision, but for the present one.</summary>
+    /// <summary>The other sites that have been the row's home since a revision, except for the current home.</summary>
     public static List<string> FormerHomes(NodeServices node, HomeRoute route, long since)
     {
         using var rows = node.Store.Read();
@@ -96,7 +98,7 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
         {
             if (at < rows.OldestRevision)
             {
-                // The history no longer says which of them it was.
+                // That history is compacted, so any of the table's sites may have been the home.
                 homes.AddRange(sites);
                 break;
             }
@@ -115,7 +117,9 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
         return [.. homes.OfType<string>().Distinct().Where(home => home != own && home != route.Site?.Name)];
     }
 
-    /// <summary>What proposing the note would come to, if this node has it already; otherwise null.</summary>
+    /// <summary>
+    /// The outcome that proposing the marker would have, if this node has the marker already; otherwise null.
+    /// </summary>
     private Outcome? Find(NodeServices node)
     {
         using var rows = node.Store.Read();

@@ -3,19 +3,21 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Which site writes a row, as this one knows it.</summary>
+/// <summary>
+/// Where a request for a row must go: to the row's home, the one site that may write it, as far as this site knows.
+/// </summary>
 /// <param name="Table">The row's table.</param>
-/// <param name="Key">Its key; empty for one that is yet to be made.</param>
-/// <param name="Defined">The revision of the definition that says so.</param>
+/// <param name="Key">The row's key; empty if it is yet to be generated.</param>
+/// <param name="Defined">The revision of the table definition that this route comes from.</param>
 internal sealed record HomeRoute(string Table, byte[] Key, long Defined)
 {
-    /// <summary>The other site that writes it; null when this one does, or none can.</summary>
+    /// <summary>The home, if it is another site; null when it is this site, or no site can write the row.</summary>
     public SiteRow? Site { get; init; }
 
     /// <summary>Why no site can write it now; null when one can.</summary>
     public Problem? Refusal { get; init; }
 
-    /// <summary>Whether this site will write it once it has heard the others.</summary>
+    /// <summary>Whether this site is the home, but must first catch up with the other sites.</summary>
     public bool IsHeld { get; init; }
 
     /// <summary>Whether this site writes it.</summary>

@@ -6,22 +6,26 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The steps of a request for rows that one site alone writes. A write is answered once it has come back, with the
-/// revision that it has here, so that its client reads it and may go on with its entity tag.
+/// Runs one request for rows that have a home: a single site that may write them. If that is another site, the request
+/// is sent there. The response to a write waits until the link has replicated it back, and carries its local revision,
+/// so that the client can read its write and use the entity tag.
 /// </summary>
-/// <param name="request">The request, whose caller may touch the rows: a home sees only this site's token.</param>
+/// <param name="request">
+/// The request. Its rights must be checked already, because the home sees only this site's token.
+/// </param>
 /// <param name="route">Which site writes them.</param>
-/// <param name="channel">Carries the request.</param>
-/// <param name="isOfRow">Whether it is for one row, and no transaction.</param>
+/// <param name="channel">Sends the request and writes the response.</param>
+/// <param name="isOfRow">Whether the request is for one row rather than a transaction.</param>
 internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeChannel channel, bool isOfRow)
 {
-    /// <summary>How long a request waits for a link, before it does without.</summary>
+    /// <summary>How long a request waits for the link before it continues without it.</summary>
     private static readonly TimeSpan _linkWait = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// A write with this condition does nothing, and shows whether the site knows its idempotency key.
+    /// A condition that never holds. A write with it changes nothing, and reveals whether the site knows its
+    /// idempotency key.
     /// </summary>
     private static readonly Precondition _never = Precondition.RevisionIn(long.MaxValue);
 
@@ -29,16 +33,16 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     private bool HasTags => request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
 
-    /// <summary>The home can't be asked.</summary>
+    /// <summary>The error for a home that can't serve the request now.</summary>
     public static Problem Away(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 
-    /// <summary>Refuses a lease that means nothing at the home.</summary>
+    /// <summary>Rejects a lease of this cluster, which does not exist at the home.</summary>
     public static Problem ForeignLease(SiteRow site) => Problem.Malformed(
         "lease",
         $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. To keep the row's ttl, "
         + "send the lease and the If-Match of one read");
 
-    /// <summary>Answers a read that wants the row as its home has it.</summary>
+    /// <summary>Serves a read that requires the row as its home has it.</summary>
     public async ValueTask ReadAsync()
     {
         using var deadline = request.StartDeadline();
@@ -61,7 +65,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         }
     }
 
-    /// <summary>Answers a write.</summary>
+    /// <summary>Serves a write.</summary>
     /// <param name="keys">Its idempotency keys; null for none.</param>
     public async ValueTask WriteAsync(HomeKeys? keys)
     {
@@ -99,14 +103,20 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             Retryable = isRetryable,
         };
 
-    /// <summary>A refusal that the log decided would be kept under the key, and outlast its cause.</summary>
+    /// <summary>
+    /// Serves the write locally. If this site is not the home, the write is rejected before it reaches the log: a
+    /// rejection by the log would be stored under the idempotency key, and outlast its cause.
+    /// </summary>
     private ValueTask AnswerHereAsync()
     {
         request.RefusalUnlessKnown = _route.Site is { } site ? Elsewhere(site) : _route.Refusal;
         return channel.AnswerHereAsync();
     }
 
-    /// <summary>A site that has just got a table is about to hear the others, which is no reason to refuse.</summary>
+    /// <summary>
+    /// Waits briefly while this site catches up with the others, as it does after it has just received a table, instead
+    /// of rejecting the request.
+    /// </summary>
     private async ValueTask AwaitReleaseAsync(Deadline deadline)
     {
         var (time, begun) = (request.Node.Time, request.Node.Time.GetTimestamp());
@@ -120,7 +130,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     }
 
     /// <summary>
-    /// Once the home's version is here, this cluster answers: only its own entity tags mean anything to the client.
+    /// Reads at the home. Once the home's version has arrived here, this cluster responds itself, because only its
+    /// entity tags mean anything to the client.
     /// </summary>
     private async ValueTask ReadAtAsync(SiteRow site, Deadline deadline)
     {
@@ -144,8 +155,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         }
     }
 
-    /// <summary>Asks the sites to which earlier tries may have gone.</summary>
-    /// <returns>Whether the request is answered.</returns>
+    /// <summary>Queries the former homes, to which earlier attempts may have gone.</summary>
+    /// <returns>Whether a response was sent.</returns>
     private async ValueTask<bool> TryFormerHomesAsync(long since, Deadline deadline)
     {
         foreach (var name in HomeKeys.FormerHomes(request.Node, _route, since))
@@ -164,7 +175,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
                 return true;
             }
 
-            // An older site keeps its refusal of this very question under the key.
+            // A site of an older version stores its rejection of this very query under the key.
             var mayBeOwnQuestion = reply.Outcome == HomeOutcome.Unmet && site.Format < PageFormats.Second;
             if (reply.Outcome == HomeOutcome.KeyReused
                 || (reply.Outcome != HomeOutcome.NotHome && !mayBeOwnQuestion
@@ -199,7 +210,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return;
         }
 
-        // What breaks the condition of a retry may be its own first try, which only the home can tell.
+        // A retry's condition may fail because its own first attempt was applied. Only the home knows, so it is
+        // queried.
         var before = Find(_route.Key);
         var reply = await channel.SendAsync(site, refusal is null ? when : _never, deadline, lease);
         await (refusal is not null && reply.Outcome == HomeOutcome.Unmet
@@ -208,7 +220,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     }
 
     /// <summary>
-    /// Entity tags are of this cluster. Finds the condition that says the same at the home, or why it can't hold.
+    /// Translates the request's condition, whose entity tags are this cluster's revisions, to the home's revisions.
+    /// Returns an error if it can't hold.
     /// </summary>
     private async ValueTask<(Precondition When, Problem? Refusal)> TranslateAsync(SiteRow site, Deadline deadline)
     {
@@ -245,8 +258,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     }
 
     /// <summary>
-    /// Each site has its own id for the lease of a row's <c>ttl</c>. Finds the home's, if the request names the lease
-    /// that the row is on here.
+    /// Each site has its own lease for a row's <c>ttl</c>. Finds the home's lease id, if the request names the lease
+    /// that the row has here.
     /// </summary>
     private async ValueTask<(long Lease, Problem? Refusal)> TranslateLeaseAsync(
         SiteRow site, Precondition when, Deadline deadline)
@@ -298,7 +311,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return;
         }
 
-        // With the revision of a later write, the client's next If-Match would overwrite what it has never read.
+        // Never return the revision of a later write: the client's next If-Match would overwrite a value that it has
+        // not read.
         var row = Find(reply.MadeKey ?? _route.Key);
         var isOwn = row is not null && await IsOwnAsync(site, reply, row, before, deadline);
         await channel.ShowAsync(reply, isOwn ? row!.Revision : arrived, row);
@@ -326,8 +340,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
                 || (FindVersion(_route.Key) is var here && here.Tag == row.Revision && here.Version == there.Version));
     }
 
-    /// <summary>Waits until what another site had at a revision is here.</summary>
-    /// <returns>A revision of this cluster that has it, and is no row's own; null when the time is over first.</returns>
+    /// <summary>Waits until this site has replicated another site's changes up to a revision.</summary>
+    /// <returns>A local revision that includes them and is no row's entity tag; null on timeout.</returns>
     private async ValueTask<long?> ArriveAsync(SiteRow site, long revision, Deadline deadline)
     {
         while (!deadline.IsOver)
@@ -354,7 +368,9 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     private static Problem Overtaken(SiteRow site) =>
         new(ProblemCode.PreconditionFailed, $"the row was written at the site {site.Name} since; nothing changed", HeaderNames.IfMatch);
 
-    /// <summary>This cluster's revision, the row's revision, and the id that its version has at all sites.</summary>
+    /// <summary>
+    /// Returns this cluster's revision, the row's revision, and the version's id, which is the same at all sites.
+    /// </summary>
     private (long Revision, long Tag, string? Version) FindVersion(byte[] key)
     {
         using var rows = request.Node.Store.Read();

@@ -4,42 +4,45 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// What a protocol does for <see cref="HomeWrite"/>: it carries one request to other sites, and answers it.
+/// The protocol-specific part of <see cref="HomeWrite"/>: it sends one request to other sites, and writes the response
+/// to the client.
 /// </summary>
 internal interface IHomeChannel
 {
     /// <summary>The lease of this cluster that the request names; 0 for none.</summary>
     long Lease { get; }
 
-    /// <summary>Sends the request to a site, with a condition in that site's revisions, and a lease of it.</summary>
+    /// <summary>
+    /// Sends the request to a site. The condition and the lease use that site's revisions and lease ids.
+    /// </summary>
     ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0);
 
-    /// <summary>Asks a site for the row's revision there, and for the id of its version if that is wanted.</summary>
+    /// <summary>Queries a site for the row's revision there, and optionally for the id of its version.</summary>
     ValueTask<HomeReply> LookAsync(SiteRow site, bool withVersion, Deadline deadline);
 
-    /// <summary>Has this cluster answer the request.</summary>
+    /// <summary>Serves the request in this cluster.</summary>
     ValueTask AnswerHereAsync();
 
-    /// <summary>Hands on what a site said, without its entity tag.</summary>
+    /// <summary>Relays a site's response to the client, without its entity tag.</summary>
     ValueTask RelayAsync(HomeReply reply);
 
-    /// <summary>Answers a write that has arrived.</summary>
-    /// <param name="reply">What the home said.</param>
+    /// <summary>Responds to a write that has been replicated back to this site.</summary>
+    /// <param name="reply">The home's response.</param>
     /// <param name="revision">The revision that the write has here.</param>
     /// <param name="row">The row as it is here; null for none.</param>
     ValueTask ShowAsync(HomeReply reply, long revision, Row? row);
 }
 
-/// <summary>What became of a request to another site.</summary>
+/// <summary>The outcome of a request to another site.</summary>
 internal enum HomeOutcome
 {
     /// <summary>The site did not get it, or did not accept this site's token.</summary>
     Unsent,
 
-    /// <summary>The site may have got it, and no answer came.</summary>
+    /// <summary>The site may have got it, and no response came.</summary>
     Unanswered,
 
-    /// <summary>The site did it.</summary>
+    /// <summary>The site performed the request.</summary>
     Done,
 
     /// <summary>The site has no such row.</summary>
@@ -48,25 +51,25 @@ internal enum HomeOutcome
     /// <summary>The condition does not hold there.</summary>
     Unmet,
 
-    /// <summary>The site does not write the row.</summary>
+    /// <summary>The site is not the row's home.</summary>
     NotHome,
 
-    /// <summary>The site knows another request by the idempotency key.</summary>
+    /// <summary>The site has the idempotency key stored for a different request.</summary>
     KeyReused,
 
     /// <summary>The site can't decide it now.</summary>
     Unavailable,
 
-    /// <summary>Any other answer.</summary>
+    /// <summary>Any other response.</summary>
     Other,
 }
 
-/// <summary>Another site's answer. A protocol derives from it to keep what it hands on.</summary>
-/// <param name="Outcome">What became of the request.</param>
-/// <param name="Why">That in words, to follow the site's name.</param>
+/// <summary>Another site's response. Each protocol derives from it to keep what it needs to relay.</summary>
+/// <param name="Outcome">The outcome of the request.</param>
+/// <param name="Why">The outcome in words, to follow the site's name in an error message.</param>
 internal record HomeReply(HomeOutcome Outcome, string Why)
 {
-    /// <summary>The site's revision by which the request's writes were done; 0 when it wrote nothing.</summary>
+    /// <summary>The site's revision that includes the request's writes; 0 when it wrote nothing.</summary>
     public long Written { get; init; }
 
     /// <summary>The row's revision at that site; 0 for none.</summary>
@@ -75,12 +78,12 @@ internal record HomeReply(HomeOutcome Outcome, string Why)
     /// <summary>The lease that the row is on at that site; 0 for none.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The id that the row's version has at all sites; null when it was not asked for.</summary>
+    /// <summary>The id that the row's version has at all sites; null if it was not requested.</summary>
     public string? Version { get; init; }
 
-    /// <summary>The key that the site made; null for none.</summary>
+    /// <summary>The key that the site generated; null for none.</summary>
     public byte[]? MadeKey { get; init; }
 
-    /// <summary>Whether the site knew the request from an earlier try.</summary>
+    /// <summary>Whether the site knew the request from an earlier attempt.</summary>
     public bool IsReplayed { get; init; }
 }

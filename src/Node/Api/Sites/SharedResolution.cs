@@ -6,11 +6,13 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A write that replaces the versions that its writer was shown, and no other.</summary>
+/// <summary>
+/// A write that resolves a conflict in a shared table: it replaces exactly the versions that the client has read.
+/// </summary>
 /// <param name="table">The table.</param>
 /// <param name="key">The row's key.</param>
-/// <param name="value">What it is from now on; null to remove it.</param>
-/// <param name="context">What the writer was shown.</param>
+/// <param name="value">The new value; null to delete the row.</param>
+/// <param name="context">The token that identifies the versions which the client has read.</param>
 internal sealed class SharedResolution(string table, byte[] key, JsonElement? value, string context) : TableWrite(table)
 {
     /// <inheritdoc/>
@@ -41,7 +43,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return Plan.Refuse(new Problem(ProblemCode.TableConflict, $"{found.Name} is shared no longer; nothing was done", HeaderNames.Resolve));
         }
 
-        // It is stamped where it is applied: another write may come before.
+        // The version gets its stamp when the entry is applied, because another write may be applied first.
         return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfLeaderless, new Transaction(
             found.Requirement is { } requirement ? [requirement] : [],
             Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],

@@ -6,18 +6,21 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Rejects a transaction that another site has too little disk space for. That site must apply it at once, so all
-/// later writes of the link would wait behind it.
+/// Rejects a transaction on shared tables if another site has too little disk space to apply it. That site must apply
+/// it atomically, so all later writes on the link would be stuck behind it.
 /// </summary>
 internal static class SharedTransactionSize
 {
-    /// <summary>A write of one long row can't be split, and a low disk elsewhere must not stop this site.</summary>
+    /// <summary>
+    /// Transactions up to this size always pass: a write of one large row can't be split, and a low disk elsewhere must
+    /// not stop this site.
+    /// </summary>
     private const long AlwaysAccepted = 3L * Transaction.MaximumMadeValueLength;
 
     /// <summary>About the length of a tombstone without its key.</summary>
     private const int TombstoneBytes = 64;
 
-    /// <summary>The rejection; null when all sites had the space when they were last heard.</summary>
+    /// <summary>Returns the rejection; null if every site had enough space at its last report.</summary>
     public static Problem? Check(NodeServices node, IRowReader rows, IEnumerable<Table> tables, Transaction transaction)
     {
         var tablesBySite = tables
@@ -52,7 +55,7 @@ internal static class SharedTransactionSize
             .Where(write => write.Keys.Writes && tables.Contains(write.Keys.Table))
             .ToList();
 
-        // Most disks have the space for so many of the longest rows, so no row is read.
+        // Most disks have space for this many rows of the maximum size, and then no row needs to be read.
         if (writes.TrueForAll(static write => write.Keys.End is null) && writes.Count * AlwaysAccepted <= maximum)
         {
             return false;
@@ -63,7 +66,10 @@ internal static class SharedTransactionSize
             .Sum(write => WeightOf(rows, write.Operation, write.Keys)) > maximum;
     }
 
-    /// <summary>What <see cref="ChangeParts"/> will count at the other site. Each changed row travels whole.</summary>
+    /// <summary>
+    /// Estimates the weight that <see cref="ChangeParts"/> will count at the other site. Each changed row is sent in
+    /// full.
+    /// </summary>
     private static long WeightOf(IRowReader rows, Operation operation, TouchedKeys keys)
     {
         if (operation is Operation.DeleteRange range)

@@ -3,23 +3,30 @@ using RaftCluster.Node.Sites;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Gives another site what it lacks.</summary>
+/// <summary>
+/// Serves one request of another site's link to this cluster: either the changes since a revision, or a page of a table
+/// for the initial copy or a comparison.
+/// </summary>
 /// <param name="request">The request.</param>
-/// <param name="name">The site that asks.</param>
-/// <param name="id">Its id; 0 when it states none.</param>
-/// <param name="lineage">Its first id; null when it states none.</param>
-/// <param name="accepted">The newest format of pages that it takes, and the list of tables that it has.</param>
+/// <param name="name">The name of the requesting site.</param>
+/// <param name="id">Its id; 0 if not specified.</param>
+/// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
+/// <param name="accepted">
+/// The newest page format that it accepts, and the id of the table list that it already has.
+/// </param>
 internal sealed class SiteChanges(
     RequestContext request, string name, ulong id, ulong? lineage, (byte Format, ulong? List) accepted)
 {
-    /// <summary>The rest after writes that are not for the site, so that a busy cluster does not look once for each.</summary>
+    /// <summary>
+    /// The pause after writes that are irrelevant to the site, so that a busy cluster does not poll once per write.
+    /// </summary>
     private static readonly TimeSpan _rest = TimeSpan.FromMilliseconds(15);
 
     private static readonly TimeSpan _confirmation = TimeSpan.FromSeconds(2);
 
     private byte Format => Math.Min(accepted.Format, PageFormats.OfNode(request.Node.Options.StateVersion));
 
-    /// <summary>Answers with a page of a table as of a revision, or with a hash of its rows.</summary>
+    /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
     {
         SitePage? page = null;
@@ -31,7 +38,9 @@ internal sealed class SiteChanges(
             : AnswerAsync(isDigest ? page.ToDigest() : page));
     }
 
-    /// <summary>Answers with the changes from a revision on, and waits for some if there are none.</summary>
+    /// <summary>
+    /// Responds with the changes from a revision on. If there are none, it waits for some (long polling).
+    /// </summary>
     public async ValueTask FollowAsync(long from)
     {
         using var deadline = request.StartDeadline();
@@ -112,10 +121,10 @@ internal sealed class SiteChanges(
 
     private ValueTask AnswerInPartsAsync(SitePage page, SharedChanges changes)
     {
-        // The rest is read into the memory of the first changes.
+        // The remaining chunks are read into the buffer of the first changes, so those are copied.
         page = page with { Changes = page.Changes.ToArray() };
         var rest = changes.ReadRest(request.Node.Store);
-        // An older site must learn from the first byte whether it can read all.
+        // A site of an older version must see in the first byte whether it can read the complete page.
         var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.NeedsFormat > Format);
         return isTooNew ? AnswerAsync(page with { Format = changes.NeedsFormat }) : AnswerAsync(page, rest);
     }

@@ -1,11 +1,11 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>Which site answers for a row that one site alone writes.</summary>
+/// <summary>Which site serves a request for a row that has a home (the one site that may write it).</summary>
 internal enum SiteChoice
 {
-    /// <summary>The one that was asked.</summary>
+    /// <summary>The site that received the request.</summary>
     Here,
 
-    /// <summary>The one that writes the row.</summary>
+    /// <summary>The row's home.</summary>
     Home,
 }

@@ -2,13 +2,15 @@ using RaftCluster.Node.Sites;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Lists the other sites and their links, which the leader keeps.</summary>
+/// <summary>
+/// Lists the other sites and the state of their links. It runs on the leader, which operates the links.
+/// </summary>
 internal static class SiteListing
 {
     public static ValueTask RunAsync(RequestContext request) =>
         RequestAccess.OfRole(request, Right.Monitor) is { } forbidden ? request.RefuseAsync(forbidden) : ListAsync(request);
 
-    /// <summary>Begins a comparison with a site, and lists the sites then.</summary>
+    /// <summary>Starts a comparison with a site, and then lists the sites.</summary>
     public static ValueTask CompareAsync(RequestContext request, string site) =>
         RequestAccess.OfRole(request, Right.Admin) is { } forbidden
             ? request.RefuseAsync(forbidden)
@@ -17,7 +19,11 @@ internal static class SiteListing
     private static ValueTask ListAsync(RequestContext request, string? compared = null) =>
         LeaderPath.RunAsync(request, async (request, cancellation) =>
     {
-        _ = request.Node.Sites!.IsNamed || await request.Node.Sites.WaitForNameAsync(cancellation);
+            if (!request.Node.Sites!.IsNamed)
+            {
+                await request.Node.Sites.WaitForNameAsync(cancellation);
+            }
+
         using var rows = request.Node.Store.Read();
         if (compared is not null && !request.Node.Sites!.Compare(rows, compared))
         {

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Ends the link to a site.</summary>
+/// <summary>The write that removes another site, and so ends the link to it.</summary>
 /// <param name="name">The site.</param>
 internal sealed class SiteRemoval(string name)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(
@@ -20,7 +20,7 @@ internal sealed class SiteRemoval(string name)
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
-    /// <summary>There is no such site.</summary>
+    /// <summary>The error for an unknown site.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
 
     private Result.Deleted Removed(RequestContext request, Outcome.Transacted done)

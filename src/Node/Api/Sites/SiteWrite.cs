@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Names this cluster, or says where another site is.</summary>
+/// <summary>The write that gives this cluster its site name, or registers another site's addresses.</summary>
 /// <param name="name">The site.</param>
 /// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
 internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
@@ -34,11 +34,12 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             return Plan.Refuse(new Problem(ProblemCode.Conflict, $"at most {MostSites} sites are linked, this one among them; nothing was done"));
         }
 
-        // The link may move its position meanwhile. To set it back does no harm: changes that come twice change nothing.
+        // The link may advance its position meanwhile. Rolling that back is harmless: applying a change twice has no
+        // effect.
         var put = urls.IsEmpty
             ? (OwnSite.For(name, request.Node.Options.ClusterId, own) with { SetBackTime = null }).ToPut()
             : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls, IsSuspended = false }).ToPut();
-        // Who names a restored cluster says that it is that site. Naming also dismisses the warnings of the past.
+        // Naming a restored cluster confirms that it is that site, so its links resume. It also clears old warnings.
         var resumed = others.Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
             .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
         return Plan.Propose(

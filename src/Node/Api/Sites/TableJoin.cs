@@ -4,8 +4,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Lets a table join the other sites' one, although <see cref="TableAdmission"/> holds it back.</summary>
-/// <param name="site">This cluster's name, as the caller states it.</param>
+/// <summary>
+/// The write with which an operator permits a table to be merged with the other sites' table of the same name, although
+/// <see cref="TableAdmission"/> has blocked that.
+/// </summary>
+/// <param name="site">This cluster's name, as the caller specified it.</param>
 /// <param name="table">The table.</param>
 internal sealed class TableJoin(string site, string table) : Write
 {

@@ -5,10 +5,13 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A push as its maker states it. No refusal repeats a secret or a header's value.</summary>
+/// <summary>
+/// A subscription's webhook (<c>push</c>), as the request specifies it. Error messages never include a secret or a
+/// header's value.
+/// </summary>
 /// <param name="Target">What is stored in the subscription's row.</param>
 /// <param name="Values">The value of each header; null keeps the stored one.</param>
-/// <param name="Key">The maker's own key; null to keep the stored one, or to draw one.</param>
+/// <param name="Key">The signing key that the client supplies; null to keep the stored one, or to generate one.</param>
 internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Values, byte[]? Key)
 {
     public const int MostHeaders = 32;
@@ -23,7 +26,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
 
     private static readonly string[] _ownPrefixes = ["content-", "webhook-", "proxy-"];
 
-    /// <summary>Reads the member <c>push</c>, and tells its reader what is wrong.</summary>
+    /// <summary>Parses the member <c>push</c>, and reports errors to <paramref name="outer"/>.</summary>
     public static PushInput? Read(ObjectReader outer, JsonElement json)
     {
         var reader = new ObjectReader(json);
@@ -44,7 +47,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         return new PushInput(target, [.. headers.Values], key);
     }
 
-    /// <summary>Takes the member <c>secret</c>; null when there is none.</summary>
+    /// <summary>Reads the member <c>secret</c>; null when there is none.</summary>
     public static byte[]? ReadKey(ObjectReader reader)
     {
         var secret = reader.Text("secret");
@@ -57,11 +60,13 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         return key;
     }
 
-    /// <summary>Joins the stated values of headers with the stored ones.</summary>
-    /// <param name="former">Where the subscription has pushed so far; null for nowhere.</param>
+    /// <summary>
+    /// Merges the specified header values with the stored ones, which are reused only for the same host.
+    /// </summary>
+    /// <param name="former">The subscription's previous webhook; null if it had none.</param>
     /// <param name="stored">Its secrets.</param>
     /// <param name="headers">All headers.</param>
-    /// <returns>What is wrong; null when nothing is.</returns>
+    /// <returns>The error; null if every header has a value.</returns>
     public Fault? JoinHeaders(
         PushTarget? former, PushSecrets? stored, out ImmutableArray<KeyValuePair<string, string>> headers)
     {
@@ -125,7 +130,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
             if (header.Name.Length == 0
                 || !header.Name.All(static sign => char.IsAsciiLetterOrDigit(sign) || NameSigns.Contains(sign)))
             {
-                // Such a name may be a whole line with its secret.
+                // The name is not echoed, because it may be a whole header line with its secret.
                 reader.Fail("headers", "has a name that no header can have: letters, digits and '-' are expected");
             }
             else if (Check(header, value) is { } wrong)

@@ -3,11 +3,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The problems of a request that names a subscription.</summary>
+/// <summary>Access checks and errors for requests that name a subscription.</summary>
 internal static class SubscriptionChecks
 {
     /// <summary>
-    /// Whether a caller may see a subscription: it must read all that it covers, and a push needs admin.
+    /// Checks that a caller may see a subscription: it must be able to read all of its rows, and a webhook needs an
+    /// administrator.
     /// </summary>
     public static Problem? Authorize(Caller? caller, SubscriptionDefinition definition) => caller is null
         ? null
@@ -15,8 +16,8 @@ internal static class SubscriptionChecks
             ?? RequestAccess.OfFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
 
     /// <summary>
-    /// Whether a caller that may see a subscription may also take its events, or change it. Both can end work that
-    /// others rely on, so they need its owner, or a token that could delete the rows as well.
+    /// Checks that a caller who may see a subscription may also claim its events, or change it. Both can discard work
+    /// that others rely on, so they need its owner, or a token that could delete the rows as well.
     /// </summary>
     public static Problem? AuthorizeUse(
         Caller? caller, string name, SubscriptionDefinition definition, SubscriptionOwner owner)
@@ -48,7 +49,7 @@ internal static class SubscriptionChecks
         OldestRevision = status.Missed?.To,
     };
 
-    /// <summary>Whether events can be delivered from a revision on.</summary>
+    /// <summary>Checks that events can be delivered from a revision on.</summary>
     public static Problem? CheckFrom(IRowReader rows, long? from)
     {
         var (oldest, newest) = (rows.OldestRevision, rows.Position.Revision);

@@ -9,24 +9,24 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A subscription as its maker states it.</summary>
+/// <summary>A subscription as a request specifies it, and the code that parses and validates it.</summary>
 /// <param name="Definition">What is stored in its row.</param>
 /// <param name="From">The first revision; 0 for all rows first; null for the next change.</param>
-/// <param name="Push">The receiver with its secrets; null for workers.</param>
+/// <param name="Push">The webhook with its secrets; null if workers fetch the events.</param>
 internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long? From, PushInput? Push)
 {
-    /// <summary>The most filters, and the most columns of <c>changed</c>.</summary>
+    /// <summary>The maximum number of filters, and of columns in <c>changed</c>.</summary>
     public const int MostTerms = 64;
 
     public const int MostRetries = 100;
 
     private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);
 
-    /// <summary>The token that is to own it; null for its maker, or for the present owner.</summary>
+    /// <summary>The token that will own it; null for its creator, or to keep the current owner.</summary>
     public string? Owner { get; init; }
 
     /// <summary>Reads a definition.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if the definition is valid.</returns>
     public static Fault? Read(JsonElement json, out SubscriptionInput input)
     {
         var (reader, usual) = (new ObjectReader(json), new SubscriptionDefinition());
@@ -66,7 +66,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         return reader.Fault ?? Check(definition);
     }
 
-    /// <summary>Takes a time within bounds; null when there is none.</summary>
+    /// <summary>Reads a duration within bounds; null when the member is missing.</summary>
     public static TimeSpan? Time(ObjectReader reader, string name, TimeSpan least, TimeSpan most)
     {
         if (reader.Text(name) is not { } text)
@@ -82,11 +82,11 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         return time;
     }
 
-    /// <summary>Takes a list of strings; null when there is none.</summary>
+    /// <summary>Reads a list of strings; null when the member is missing or invalid.</summary>
     /// <param name="reader">The object.</param>
     /// <param name="name">The member.</param>
-    /// <param name="most">The most items.</param>
-    /// <param name="check">Tells what is wrong with an item; null when nothing is.</param>
+    /// <param name="most">The maximum number of items.</param>
+    /// <param name="check">Returns an error message for an item, or null if it is valid.</param>
     public static ImmutableArray<string>? Texts(ObjectReader reader, string name, int most, Func<string, string?> check)
     {
         var texts = ImmutableArray.CreateBuilder<string>();
@@ -108,7 +108,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         return isStated ? texts.ToImmutable() : null;
     }
 
-    /// <summary>Takes the items of a list; none when there is no list.</summary>
+    /// <summary>Reads the items of a list; empty when the member is missing.</summary>
     public static JsonElement[] Items(ObjectReader reader, string name, int most)
     {
         switch (reader.Take(name))

@@ -5,7 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Makes a subscription, or changes its definition. Its progress stays, so a program may do this at each start.
+/// Creates a subscription, or changes its definition. Its progress is preserved, so a program may do this at each
+/// start.
 /// </summary>
 internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
 {
@@ -57,7 +58,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         else if (isMoved && found.ReadProgress(rows) is var progress && progress.RowsAt > 0
             && progress.Next == progress.RowsAt)
         {
-            // The positions of rows count within the table and the prefix.
+            // It is still delivering the initial rows, whose positions count within the table and the prefix. So it
+            // starts again.
             operations.AddRange(Begin(request, from: 0, progress));
         }
 
@@ -84,7 +86,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         };
     }
 
-    /// <summary>Held history keeps the old versions of all rows on every disk, and no quota counts those.</summary>
+    /// <summary>
+    /// Limits how long a read-only token may hold history. Held history keeps the old versions of all rows on every
+    /// disk, and no quota counts those.
+    /// </summary>
     private Problem? CheckHold(Caller? caller, SubscriptionRow? found)
     {
         var (hold, maximum) = (input.Definition.Hold, SubscriptionDefinition.DefaultHold);
@@ -114,7 +119,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         return stored is null && stated == request.Caller?.Name ? null : request.Caller?.Require(Right.Admin);
     }
 
-    /// <summary>The owner that is to be stored; null when the stored one stays.</summary>
+    /// <summary>The owner to store; null when the stored one stays.</summary>
     private SubscriptionOwner? NewOwner(RequestContext request, SubscriptionOwner? stored)
     {
         var isUnchanged = stored is not null && (input.Owner ?? stored.Token) == stored.Token;
@@ -137,7 +142,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
                 ProblemCode.Conflict, $"a cluster has at most {SubscriptionKeeper.Most} subscriptions: delete one");
         }
 
-        // As in the pools of memory, a reader leaves as many to others as it has.
+        // As with the memory budgets, a read-only token must leave at least as many free as it owns.
         if (!SubscriptionChecks.MayWrite(caller, input.Definition) && CountOwned(rows, caller?.Name) >= free)
         {
             return new Problem(
@@ -151,7 +156,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     private static int CountOwned(IRowReader rows, string? token) =>
         SubscriptionRow.Names(rows).Count(one => SubscriptionOwner.Read(rows, one).Token == token);
 
-    /// <summary>Who may read the new rows must not be shown letters of the old ones.</summary>
+    /// <summary>
+    /// Rejects a change of table or prefix while there are dead letters, because a reader of the new rows must not see
+    /// events of the old ones.
+    /// </summary>
     private Problem? CheckMove(IRowReader rows) => DeadLetters.Read(rows, Name).Any()
         ? new Problem(
             ProblemCode.Conflict,

@@ -4,13 +4,18 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Decides a request about a subscription that the leader serves; null to have it tried again.</summary>
+/// <summary>
+/// Runs one request on a subscription, on the leader. It returns null to have the request tried again.
+/// </summary>
 internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription, CancellationToken cancellation);
 
-/// <summary>Requests about how subscriptions stand, which the leader alone knows.</summary>
+/// <summary>
+/// Handles requests about the status of subscriptions and their dead letters. They run on the leader, because only it
+/// has the current progress.
+/// </summary>
 internal static class SubscriptionRequests
 {
-    /// <summary>The most dead letters of a page.</summary>
+    /// <summary>The maximum number of dead letters on a page.</summary>
     public const int MostLetters = 1000;
 
     /// <summary>Lists the subscriptions that the caller may see.</summary>
@@ -70,7 +75,7 @@ internal static class SubscriptionRequests
         },
         proves: true);
 
-    /// <summary>Has the dead letters delivered again.</summary>
+    /// <summary>Delivers the dead letters again.</summary>
     public static ValueTask ReplayLettersAsync(RequestContext request, string name, ReadOnlyMemory<byte> body) =>
         RunAsync(
             request,
@@ -114,13 +119,17 @@ internal static class SubscriptionRequests
         }
     }
 
-    /// <summary>Has the leader find a subscription, check the caller's rights in it, and take a step.</summary>
+    /// <summary>On the leader: finds a subscription, checks the caller's access to it, and runs a step on it.</summary>
     /// <param name="request">The request.</param>
     /// <param name="name">The subscription.</param>
-    /// <param name="step">What is done with it.</param>
+    /// <param name="step">What to do with the subscription.</param>
     /// <param name="body">The request's body, for the leader.</param>
-    /// <param name="proves">Whether the leader proves first that it leads. A step that saves proves it by that.</param>
-    /// <param name="isReadOnly">Whether the step only shows it, which every reader of its rows may.</param>
+    /// <param name="proves">
+    /// Whether the leader first confirms its leadership. A step that saves needs no separate confirmation.
+    /// </param>
+    /// <param name="isReadOnly">
+    /// Whether the step only reads the subscription, which every reader of its rows may do.
+    /// </param>
     public static ValueTask RunAsync(
         RequestContext request,
         string name,
@@ -141,14 +150,14 @@ internal static class SubscriptionRequests
 
             var refusal = found is null ? SubscriptionChecks.Absent(name) : Authorize(asked.Caller, found, isReadOnly);
             var result = refusal is null ? await step(found!, cancellation) : new Result.Refused(refusal);
-            // A deposed leader must refuse nothing for what it has not heard of.
+            // A deposed leader may have stale state, so it confirms its leadership before it rejects a request.
             var needsProof = result is Result.Refused && !proves;
             asked.IsFresh = (proves || needsProof) && result is not null;
             return !needsProof || await keeper.LeadsAsync(proves: true, cancellation) ? result : null;
         }
     }
 
-    /// <summary>Checks a caller's rights in a subscription.</summary>
+    /// <summary>Checks a caller's access to a subscription.</summary>
     public static Problem? Authorize(Caller? caller, Subscription found, bool isReadOnly) =>
         SubscriptionChecks.Authorize(caller, found.Definition)
         ?? (isReadOnly ? null : SubscriptionChecks.AuthorizeUse(caller, found.Name, found.Definition, found.Owner));
@@ -156,7 +165,9 @@ internal static class SubscriptionRequests
     private static Result.Refused Overloaded(string detail) =>
         new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
 
-    /// <summary>The position that is shown is saved, so that no election sets it back.</summary>
+    /// <summary>
+    /// Returns the status after saving its position, so that no election rolls the reported position back.
+    /// </summary>
     private static async ValueTask<SubscriptionFound?> StatusAsync(
         Subscription subscription, CancellationToken cancellation)
     {

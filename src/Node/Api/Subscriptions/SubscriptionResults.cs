@@ -3,26 +3,27 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A subscription's definition stands as it was asked for.</summary>
+/// <summary>A subscription has the requested definition.</summary>
 internal sealed record SubscriptionDefined(long Revision, string Name, Row Row) : Result
 {
     public bool IsNew { get; init; }
 
-    /// <summary>Its secret; null unless this very request made it.</summary>
+    /// <summary>Its secret; null unless this request generated it.</summary>
     public string? Secret { get; init; }
 }
 
-/// <summary>How a subscription stands.</summary>
+/// <summary>The status of a subscription.</summary>
 internal sealed record SubscriptionFound(SubscriptionStatus Status) : Result;
 
-/// <summary>How the caller's subscriptions stand.</summary>
+/// <summary>The status of each of the caller's subscriptions.</summary>
 internal sealed record SubscriptionsListed(IReadOnlyList<SubscriptionStatus> Items) : Result;
 
-/// <summary>A worker has events for a time, or there are none.</summary>
+/// <summary>A worker has claimed events for a time; the delivery is null if there were none.</summary>
 internal sealed record EventsTaken(Delivery? Delivery, TimeSpan Until, bool IsPaused) : Result;
 
 /// <summary>
-/// A claim was settled, or extended by <paramref name="Until"/>. It still holds some events, or none.
+/// A claim was settled, or extended by <paramref name="Until"/>. <paramref name="Open"/> is the number of events that
+/// it still covers.
 /// </summary>
 internal sealed record ClaimKept(long Claim, int Open, TimeSpan? Until) : Result;
 

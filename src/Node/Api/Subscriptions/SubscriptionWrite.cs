@@ -6,22 +6,21 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Writes a subscription's row. The new revision ends the progress that the leader is about to save under the old one.
+/// The base of writes that change a subscription's row. The row's new revision invalidates any progress that the leader
+/// is about to save under the old one.
 /// </summary>
 /// <param name="name">The subscription.</param>
 internal abstract class SubscriptionWrite(string name) : Write
 {
     protected string Name => name;
 
-    /// <summary>The secret that was drawn for the answer; null for none.</summary>
+    /// <summary>The secret that was generated for the response; null for none.</summary>
     protected byte[]? ShownKey { get; set; }
 
     private byte[] Key => Encoding.UTF8.GetBytes(name);
 
     /// <inheritdoc/>
-    /// <remarks>
-    /// The rights in the stored subscription are checked on the leader, against the row that is replaced.
-    /// </remarks>
+    /// <remarks>Access to the stored subscription is checked on the leader, against the row that is replaced.</remarks>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Read);
 
     /// <inheritdoc/>
@@ -34,7 +33,7 @@ internal abstract class SubscriptionWrite(string name) : Write
         var refusal = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
         refusal ??= Decide(request, rows, found, operations);
 
-        // Whoever may see it may send its definition again unchanged, as programs do when they start.
+        // Any caller that may see it may send its definition again unchanged, as programs do when they start.
         if (found is not null && operations.Count > 0)
         {
             var owner = SubscriptionOwner.Read(rows, name);
@@ -46,7 +45,7 @@ internal abstract class SubscriptionWrite(string name) : Write
             return Plan.Refuse(refusal);
         }
 
-        // If the row has changed meanwhile, the progress operation fails, and the write is prepared anew.
+        // If the row has changed meanwhile, the progress operation fails, and the write is prepared again.
         var unchanged = new Operation.SaveProgress(
             name, ProgressPart.None, default, Definition: found?.Row.Revision ?? 0);
         return Plan.Propose(EntryCodec.EncodeTransaction(
@@ -56,7 +55,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
-        // The leader serves it at once, and not only at its next look.
+        // Makes the leader serve the subscription immediately, rather than at its next poll.
         _ = request.Node.Get<SubscriptionKeeper>().TryFind(name, out _);
         return outcome switch
         {
@@ -71,8 +70,8 @@ internal abstract class SubscriptionWrite(string name) : Write
         };
     }
 
-    /// <summary>Adds the operations, that on the subscription's row first.</summary>
-    /// <returns>Why it can't be done; null when it can.</returns>
+    /// <summary>Adds the write's operations. The one on the subscription's row must come first.</summary>
+    /// <returns>The error; null if the write is valid.</returns>
     protected abstract Problem? Decide(
         RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations);
 
@@ -81,7 +80,7 @@ internal abstract class SubscriptionWrite(string name) : Write
 
     protected Operation Remove() => new Operation.Delete(SystemTables.Subscriptions, Key);
 
-    /// <summary>Replaces a record under the row that this transaction has written.</summary>
+    /// <summary>Replaces one of the subscription's records, whatever revision its row has.</summary>
     protected Operation Save(ProgressPart part, byte[]? content) =>
         new Operation.SaveProgress(name, part, content, Definition: Operation.SaveProgress.AnyDefinition);
 
@@ -89,7 +88,9 @@ internal abstract class SubscriptionWrite(string name) : Write
     protected static bool StoresInfo(RequestContext request) =>
         request.Node.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo;
 
-    /// <summary>Has it begin at a revision; with all rows for 0, and with the next change for null.</summary>
+    /// <summary>
+    /// The operations that start the subscription at a revision: 0 for all rows first, or null for the next change.
+    /// </summary>
     protected IEnumerable<Operation> Begin(RequestContext request, long? from, SubscriptionProgress? before)
     {
         var start = new SubscriptionStart(from);
@@ -127,7 +128,7 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
     }
 }
 
-/// <summary>Has a subscription begin anew. A paused one stays paused.</summary>
+/// <summary>Restarts a subscription from a revision. A paused one stays paused.</summary>
 /// <param name="name">The subscription.</param>
 /// <param name="from">The first revision; 0 for all rows first; null for the next change.</param>
 internal sealed class SubscriptionReplay(string name, long? from) : SubscriptionWrite(name)
@@ -150,9 +151,9 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
     }
 }
 
-/// <summary>Gives a push a new secret.</summary>
+/// <summary>Replaces the signing secret of a webhook.</summary>
 /// <param name="name">The subscription.</param>
-/// <param name="key">The caller's own key; null to draw one.</param>
+/// <param name="key">The key that the caller supplies; null to generate one.</param>
 internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite(name)
 {
     /// <inheritdoc/>

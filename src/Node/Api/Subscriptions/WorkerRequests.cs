@@ -5,30 +5,36 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What workers ask of a subscription: take, settle and extend.</summary>
+/// <summary>
+/// Handles the requests of a subscription's workers. A worker claims events for a limited time (take), reports whether
+/// they are done (settle), and may renew its claim (extend).
+/// </summary>
 internal static class WorkerRequests
 {
-    /// <summary>The most events of one claim.</summary>
+    /// <summary>The maximum number of events in one claim.</summary>
     public const int MostEvents = 1000;
 
     /// <summary>Claims events, and waits for some if none is ready.</summary>
     /// <param name="request">The request.</param>
     /// <param name="name">The subscription.</param>
-    /// <param name="most">The most events.</param>
+    /// <param name="most">The maximum number of events.</param>
     /// <param name="wait">How long to wait for the first.</param>
-    /// <param name="recheck">Finds the caller's token anew after a wait; tells the refusal when it is revoked.</param>
+    /// <param name="recheck">
+    /// Checks the caller's token again after a wait, and returns the error if it was revoked.
+    /// </param>
     public static async ValueTask TakeAsync(
         RequestContext request, string name, int most, TimeSpan wait, Func<Problem?> recheck)
     {
         var (node, begun) = (request.Node, request.Node.Time.GetTimestamp());
-        // Of a forwarded request less time may be left. The claim must still be saved, and the answer sent.
+        // A forwarded request may have less time left. Reserve some to save the claim and send the response.
         var limit = request.Options.Wait - TimeSpan.FromTicks(
             Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
         wait = wait < limit ? wait : limit;
         Delivery? claimed = null;
         try
         {
-            // A follower ends the wait at the leader when the worker leaves, or the next event would go to nobody.
+            // When the worker disconnects, a follower cancels the wait at the leader, or the next event would be
+            // claimed for nobody.
             await SubscriptionRequests.RunAsync(request, name, StepAsync);
         }
         finally
@@ -80,7 +86,7 @@ internal static class WorkerRequests
         }
     }
 
-    /// <summary>Takes what a worker says of the events of its claim.</summary>
+    /// <summary>Records a worker's results for the events of its claim.</summary>
     public static ValueTask SettleAsync(
         RequestContext request, string name, JsonElement json, ReadOnlyMemory<byte> body)
     {
@@ -123,14 +129,14 @@ internal static class WorkerRequests
         }
     }
 
-    /// <summary>Gives a claim its full time again.</summary>
+    /// <summary>Renews a claim for its full duration.</summary>
     public static ValueTask ExtendAsync(
         RequestContext request, string name, JsonElement json, ReadOnlyMemory<byte> body)
     {
         var reader = new ObjectReader(json);
         var claim = ReadClaim(reader);
         reader.End();
-        // A later leader gives every claim its full time too, so nothing is saved.
+        // A new leader also gives every claim its full duration, so nothing needs to be saved.
         return reader.Fault is { } fault
             ? request.RefuseAsync(Refusals.OfInput(fault))
             : SubscriptionRequests.RunAsync(request, name, (found, _) => new(Extend(found)), body, proves: true);
@@ -157,7 +163,7 @@ internal static class WorkerRequests
             return null;
         }
 
-        // The worker's time begins now. If a slow save has used it up, another worker may have the events.
+        // The claim's time starts now. If it expired during a slow save, another worker may have the events.
         return subscription.Change(ledger => ledger.Extend(delivery.Claim)) > 0
             ? new EventsTaken(delivery, subscription.Definition.ClaimFor, IsPaused: false)
             : null;
@@ -174,7 +180,10 @@ internal static class WorkerRequests
         return claim ?? 0;
     }
 
-    /// <summary>Reads the three lists. Only the leader can tell whether their ids are this subscription's.</summary>
+    /// <summary>
+    /// Reads the lists <c>done</c>, <c>release</c> and <c>again</c>. Only the leader can check that their ids belong to
+    /// this subscription.
+    /// </summary>
     private static List<Verdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
     {
         var stated = ids = [];

@@ -3,26 +3,26 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The problems of a request that names a table.</summary>
+/// <summary>Validates the table that a request names, and builds the errors about it.</summary>
 internal static class TableChecks
 {
-    /// <summary>Whether a name is one that a table can have.</summary>
+    /// <summary>Checks that a table's name is valid.</summary>
     public static Problem? Check(string field, string table) =>
         SystemTables.IsSystem(table) || TableNames.IsValid(table)
             ? null
             : Problem.Malformed(field, $"{field} is not a valid table name: {TableNames.Form}");
 
-    /// <summary>Whether a table is one that callers may write.</summary>
+    /// <summary>Checks that callers may write to a table.</summary>
     public static Problem? CheckWritable(string field, string table) =>
         SystemTables.IsSystem(table)
             ? Problem.Malformed(field, $"{table} is the cluster's own table: it can be read, not written")
             : null;
 
-    /// <summary>What is answered when there is no such table.</summary>
+    /// <summary>The error for a table that does not exist.</summary>
     public static Problem Absent(string table, string? field = null) =>
         new(ProblemCode.TableAbsent, $"there is no table '{table}'", field);
 
-    /// <summary>The problem of a transaction, a batch or a lock that names a table without a leader.</summary>
+    /// <summary>The error for a transaction, a batch or a lock that names a table without a leader.</summary>
     /// <param name="table">Its name.</param>
     /// <param name="field">Where the request names it.</param>
     public static Problem NeedsLeader(string table, string field) => Problem.Malformed(
@@ -37,7 +37,7 @@ internal static class TableChecks
         return request.Node.Definitions.FindWhole(rows, table, rows.Position.Revision)?.Definition;
     }
 
-    /// <summary>Refuses to remove a table that is built in or shared.</summary>
+    /// <summary>Rejects the removal of a table that is built in or shared.</summary>
     public static Problem? CheckRemovable(RequestContext request, string table)
     {
         if (table == TableNames.KeyValue)

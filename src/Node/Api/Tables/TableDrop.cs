@@ -25,8 +25,8 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     }
 
     /// <summary>
-    /// Drops a table. The leader's disk alone is too little for a table without a leader, since its replicas would
-    /// go on to acknowledge writes.
+    /// Drops a table. For a table without a leader, the durability <c>leader</c> is raised to quorum, because its
+    /// replicas would otherwise continue to acknowledge writes.
     /// </summary>
     public static ValueTask RunAsync(RequestContext request, string table, Precondition when)
     {
@@ -49,10 +49,15 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         _ => throw new InvariantException($"no answer for {outcome}"),
     };
 
-    /// <summary>Only a clearing removes the lost versions, which a later table of this name must not show.</summary>
+    /// <summary>
+    /// Only a clearing removes the lost versions of conflicts, which must not appear in a later table of this name.
+    /// </summary>
     protected override bool NeedsClearing(IStateMachine store) => store.Conflicts.Lost.ContainsKey(TableName);
 
-    /// <summary>The log does not order the writes of a table without a leader, so its drop is done only when the copies know of it.</summary>
+    /// <summary>
+    /// The log does not order the writes of a table without a leader, so its drop is complete only when the replicas
+    /// know of it.
+    /// </summary>
     private Result AfterCopies(RequestContext request, Result.Dropped dropped)
     {
         using var rows = request.Node.Store.Read();

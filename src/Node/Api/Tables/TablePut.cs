@@ -10,7 +10,10 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Makes a table, or defines it anew.</summary>
+/// <summary>
+/// Creates a table, or changes its definition. The leader merges the requested definition with the stored one, decides
+/// its sharing and its placement, and proposes the result on condition that the stored one is unchanged.
+/// </summary>
 internal sealed class TablePut(string table, StatedDefinition stated, bool isForced) : Write
 {
     private const string PlacedAtVoters =
@@ -23,7 +26,10 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     private bool _isPlacedAtVoters;
     private DefinitionNotes _notes = DefinitionNotes.None;
 
-    /// <summary>Other sites hold history, and a shared table can't be dropped.</summary>
+    /// <summary>
+    /// Ending the sharing is allowed on a low disk, because other sites hold history and a shared table can't be
+    /// dropped.
+    /// </summary>
     public override bool FreesHistory => _endsSharing;
 
     /// <inheritdoc/>
@@ -69,7 +75,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
         }
 
         var after = wanted;
-        // A precondition that fails is told before a conflict that may follow from it.
+        // A failed precondition is reported in preference to a conflict that may result from it.
         if (found is not null
             && when.Accepts(found.Revision)
             && DefinitionChange.Decide(found.Definition, wanted, out after) is { } fault)
@@ -116,15 +122,17 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
             return Plan.Propose(EntryCodec.EncodeTransactionOf(EntryFormats.OfUploads, define));
         }
 
-        // A node of an older version would take it for a table of this cluster's leader alone.
+        // For a shared table or one without a leader, use a newer format. A node of an older version would treat it as
+        // an ordinary table.
         return Plan.Propose(after.Leaderless is null && after.Sites.IsEmpty && found?.Definition.Sites.IsEmpty != false
             ? EntryCodec.EncodeTransaction(define)
             : EntryCodec.EncodeTransactionOf(FormatOf(after), define));
     }
 
     /// <summary>
-    /// A caller that names the revision has read the definition, so it omits <c>sites</c> on purpose. Any other caller
-    /// may be a service that defines its table at each start, and knows nothing of the sharing.
+    /// Whether a definition without <c>sites</c> leaves the table shared. A caller that names the revision has read the
+    /// definition, so it omits <c>sites</c> on purpose. Any other caller may be a service that defines its table at
+    /// each start, and knows nothing of the sharing.
     /// </summary>
     private bool KeepsSharing(RequestContext request, TableDefinition before) =>
         !before.Sites.IsEmpty
@@ -132,7 +140,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
         && stated.Definition.Leaderless is null
         && request.Options is not { IfMatch.Any: false };
 
-    /// <summary>Whether a number as <c>n</c> asks for a placed table.</summary>
+    /// <summary>Whether a numeric <c>n</c> requests a placed table.</summary>
     private bool WantsPlacement(RequestContext request, LeaderlessSettings wanted, int voters)
     {
         if (RequestRouter.Find(request.Node, table) is { } found)
@@ -152,7 +160,9 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
             && !cluster.Members.Any(static one => one.Configured is { IsVoter: false, Promotion: not Promotion.Auto });
     }
 
-    /// <summary>Decides the numbers of copies of a table without a leader, and places a new one.</summary>
+    /// <summary>
+    /// Decides the numbers of replicas of a table without a leader, and chooses the first layout of a new placed table.
+    /// </summary>
     private Problem? Place(RequestContext request, Table? found, ref TableDefinition definition, out Operation[] layout)
     {
         layout = [];
@@ -201,7 +211,8 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
 
     private Result.TableDefined Defined(RequestContext request, long revision, long version)
     {
-        // Most who state such an n want a placed table, so their response has no warning.
+        // Most callers who specify such an n want a placed table, so this warning is logged but left out of the
+        // response.
         var warnings = _isPlacedAtVoters ? _notes.Warnings.Add(PlacedAtVoters) : _notes.Warnings;
         foreach (var warning in request.IsReplayed ? [] : warnings)
         {
@@ -212,7 +223,7 @@ internal sealed class TablePut(string table, StatedDefinition stated, bool isFor
     }
 }
 
-/// <summary>What a write of a definition is refused with when its precondition does not hold.</summary>
+/// <summary>The error for a write of a definition whose precondition does not hold.</summary>
 internal static class TableRefusal
 {
     public static Problem Of(RequestContext request, Outcome.Transacted refused)

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"add","key":"a","by":1}</c>.</summary>
+/// <summary>The operation that adds to a number: <c>{"op":"add","key":"a","by":1}</c>.</summary>
 internal sealed class AddInput(OperationHead head, Operation.Add stated) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static AddInput Read(ObjectReader reader, OperationHead head)
     {
         var key = reader.RequiredKey(head.Table);
@@ -38,7 +38,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
             return null;
         }
 
-        // No add may raise the state version.
+        // Use the newer format only if the cluster has it already, because an add must not raise the state version.
         var knowsHidden = moment.StateVersion >= EntryFormats.OfHiddenSummands;
         bound = stated with
         {

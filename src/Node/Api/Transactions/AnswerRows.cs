@@ -6,8 +6,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The answer of a transaction, with gaps for the rows that it read. Escapes and defaults can make those rows many
-/// times as long as they are stored, so each becomes JSON only when its turn comes. For one task.
+/// The response of a transaction, with gaps for the rows that it read. Escapes and defaults can make those rows many
+/// times as long as they are stored, so each is converted to JSON only when it is about to be sent. It is not
+/// thread-safe.
 /// </summary>
 internal sealed class AnswerRows
 {
@@ -15,21 +16,23 @@ internal sealed class AnswerRows
     private int _next;
     private int _frameAt;
 
-    /// <summary>The answer without its rows.</summary>
+    /// <summary>The response without its rows.</summary>
     public byte[] Frame { get; set; } = [];
 
-    /// <summary>Whether the answer has no rows.</summary>
+    /// <summary>Whether the response has no rows.</summary>
     public bool IsEmpty => _gaps.Count == 0;
 
     /// <summary>Leaves a gap for a row as the next value.</summary>
     public void Add(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly)
     {
-        // A digit keeps its place.
+        // A single digit is the placeholder.
         json.WriteNumberValue(0);
         _gaps.Add(new Gap((int)json.BytesCommitted + json.BytesPending - 1, row, form, keysOnly));
     }
 
-    /// <summary>Writes the next slice, which ends behind the row that reaches so many bytes.</summary>
+    /// <summary>
+    /// Writes the next slice, which ends after the row that brings it to <paramref name="most"/> bytes.
+    /// </summary>
     /// <returns>Whether it was the last.</returns>
     public bool WriteSlice(IBufferWriter<byte> output, long most)
     {

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"append","key":"a","value":"…"}</c>.</summary>
+/// <summary>The operation that appends to a value: <c>{"op":"append","key":"a","value":"…"}</c>.</summary>
 internal sealed class AppendInput(OperationHead head, Operation.Append stated) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static AppendInput Read(ObjectReader reader, OperationHead head)
     {
         if (TableNames.HasObjects(head.Table))

@@ -2,17 +2,19 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Turns what a caller wrote into what is proposed, once its table is known.</summary>
-/// <param name="table">The table, as it stands.</param>
-/// <param name="moment">What defaults are settled to.</param>
-/// <param name="bound">What is proposed.</param>
-/// <returns>What is wrong with it in this table; null when nothing is.</returns>
+/// <summary>
+/// Converts a parsed condition or operation into the form that is proposed, once its table's definition is known.
+/// </summary>
+/// <param name="table">The table with its current definition.</param>
+/// <param name="moment">The time that default values are computed from.</param>
+/// <param name="bound">The form that is proposed.</param>
+/// <returns>The error; null if it is valid for this table.</returns>
 internal delegate Fault? Binding<T>(Table table, Moment moment, out T bound);
 
 /// <summary>Bindings that need no table.</summary>
 internal static class Binding
 {
-    /// <summary>Always the same.</summary>
+    /// <summary>A binding that always returns the same value.</summary>
     public static Binding<T> Always<T>(T value) => (Table _, Moment _, out T bound) =>
     {
         bound = value;

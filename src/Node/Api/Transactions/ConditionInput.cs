@@ -5,19 +5,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A condition as a caller writes it: <c>{"table":"kv","key":"a","revision":5,"op":"eq"}</c>. It looks at one of
-/// revision, version, created, exists, value (or value64), or a column's value. The value of <c>kv</c> is compared as what is stated:
-/// with a JSON string its bytes, with a JSON number the number that it is.
+/// A parsed condition of a transaction: <c>{"table":"kv","key":"a","revision":5,"op":"eq"}</c>. It tests one of
+/// revision, version, created, exists, value (or value64), or a column's value. A value of <c>kv</c> is compared
+/// bytewise with a JSON string, and numerically with a JSON number.
 /// </summary>
-/// <param name="Place">Where it stands in the request.</param>
+/// <param name="Place">Its path in the request body, for errors.</param>
 /// <param name="Table">The table's name.</param>
-/// <param name="Key">The key of the row that it looks at.</param>
-/// <param name="Bind">What it is, when the table is known.</param>
+/// <param name="Key">The key of the row that it tests.</param>
+/// <param name="Bind">Builds the conditions to propose, once the table is known.</param>
 internal sealed record ConditionInput(string Place, string Table, byte[] Key, Binding<IReadOnlyList<Condition>> Bind)
 {
     private static readonly string[] _subjects = ["revision", "version", "created", "exists", "value", "value64", "column"];
 
-    /// <summary>Whether it compares a row of bytes as a number.</summary>
+    /// <summary>Whether it compares a value of <c>kv</c> as a number.</summary>
     public bool IsOfAmount { get; private init; }
 
     /// <summary>Whether it compares a revision or a version, which differ between sites.</summary>
@@ -40,7 +40,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
         return reader.Fault?.In(place);
     }
 
-    /// <summary>Reads the name of a table; the built-in one when none is stated.</summary>
+    /// <summary>Reads the name of a table; the default is <c>kv</c>.</summary>
     public static string TableOf(ObjectReader reader)
     {
         var table = reader.Text("table") ?? TableNames.KeyValue;
@@ -52,7 +52,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
         return table;
     }
 
-    /// <summary>The one thing that is looked at; null when it is not one.</summary>
+    /// <summary>The name of the member that is tested; null unless there is exactly one.</summary>
     private static string? Subject(ObjectReader reader)
     {
         var stated = _subjects.Where(reader.Has).ToList();
@@ -146,7 +146,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
         };
     }
 
-    /// <summary>A row of columns is equal to an object when each column is; what the object lacks is null.</summary>
+    /// <summary>A row equals an object when each column does. A column that the object lacks must be null.</summary>
     private static Binding<IReadOnlyList<Condition>> OnRow(ObjectReader reader, byte[] key, Comparison comparison)
     {
         if (reader.Has("value64"))
@@ -210,7 +210,7 @@ internal sealed record ConditionInput(string Place, string Table, byte[] Key, Bi
             value.ValueKind == JsonValueKind.Undefined ? "null"u8.ToArray() : JsonText.Of(value),
             table.Definition.EarlierOf(column));
 
-    /// <summary>A comparison that can't ever hold is a slip.</summary>
+    /// <summary>Rejects a comparison with a value of the wrong type, which is surely a mistake.</summary>
     private static Fault? CheckType(TableDefinition definition, string column, JsonElement value)
     {
         if (definition.IsFree || value.ValueKind == JsonValueKind.Null)

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"delete","key":"a"}</c>.</summary>
+/// <summary>The operation that deletes a row: <c>{"op":"delete","key":"a"}</c>.</summary>
 internal sealed class DeleteInput(OperationHead head, Operation.Delete stated) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static DeleteInput Read(ObjectReader reader, OperationHead head) =>
         new(head, new Operation.Delete(head.Table, reader.RequiredKey(head.Table)));
 

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"deleteRange","prefix":"a/"}</c>.</summary>
+/// <summary>The operation that deletes a range: <c>{"op":"deleteRange","prefix":"a/"}</c>.</summary>
 internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange stated) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static DeleteRangeInput Read(ObjectReader reader, OperationHead head)
     {
         var range = reader.Range(head.Table);

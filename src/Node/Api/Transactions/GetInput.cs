@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"get","key":"a"}</c>.</summary>
+/// <summary>The operation that reads a row: <c>{"op":"get","key":"a"}</c>.</summary>
 internal sealed class GetInput(OperationHead head, Operation.Get stated) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static GetInput Read(ObjectReader reader, OperationHead head) =>
         new(head, new Operation.Get(head.Table, reader.RequiredKey(head.Table)));
 

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"patch","key":"a","value":{…}}</c>.</summary>
+/// <summary>The operation that merges JSON into a row: <c>{"op":"patch","key":"a","value":{…}}</c>.</summary>
 internal sealed class MergePatchInput(OperationHead head, Operation.Patch stated, JsonElement value) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static MergePatchInput Read(ObjectReader reader, OperationHead head) =>
         new(head, new Operation.Patch(head.Table, reader.RequiredKey(head.Table), default, MustExist: false), reader.Required("value"));
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>A value of kv in JSON: text in <c>value</c>, or any bytes as base64 in <c>value64</c>.</summary>
 internal static class OpaqueValue
 {
-    /// <summary>Takes the value, which must be there.</summary>
+    /// <summary>Reads the value, which is required.</summary>
     public static byte[] Read(ObjectReader reader)
     {
         if (reader.Has("value64"))
@@ -27,7 +27,7 @@ internal static class OpaqueValue
         return reader.Utf8("value") ?? [];
     }
 
-    /// <summary>Takes a value that is to be stored, within the node's limit.</summary>
+    /// <summary>Reads a value that will be stored, and checks its length.</summary>
     public static byte[] Read(ObjectReader reader, int longest)
     {
         var value = Read(reader);
@@ -39,7 +39,7 @@ internal static class OpaqueValue
         return value;
     }
 
-    /// <summary>The fault of a value beyond the node's limit.</summary>
+    /// <summary>The error for a value that exceeds the node's limit.</summary>
     public static Fault TooLong(int longest) =>
         new("value", string.Create(CultureInfo.InvariantCulture, $"has more than {longest} bytes"), FaultKind.TooLong);
 }

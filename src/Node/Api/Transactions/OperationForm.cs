@@ -3,10 +3,10 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>An operation that callers may state.</summary>
+/// <summary>A kind of operation that a transaction may contain, with its parser.</summary>
 /// <param name="Name">Its <c>op</c>.</param>
 /// <param name="Effect">What it does to rows.</param>
-/// <param name="Read">Takes its own members.</param>
+/// <param name="Read">Parses the members that are specific to it.</param>
 internal sealed record OperationForm(string Name, OperationEffect Effect, Func<ObjectReader, OperationHead, OperationInput> Read)
 {
     /// <summary>All of them, in the order in which messages name them.</summary>
@@ -22,7 +22,7 @@ internal sealed record OperationForm(string Name, OperationEffect Effect, Func<O
         new("append", OperationEffect.WritesRow, AppendInput.Read),
     ];
 
-    /// <summary>Takes the member <c>op</c>; null when it names none.</summary>
+    /// <summary>Reads the member <c>op</c>; null when it names no known operation.</summary>
     public static OperationForm? Take(ObjectReader reader)
     {
         var name = reader.Text("op") ?? "";
@@ -41,7 +41,7 @@ internal sealed record OperationForm(string Name, OperationEffect Effect, Func<O
         return null;
     }
 
-    /// <summary>Names those of one effect, for a message.</summary>
+    /// <summary>Lists the names of the operations with a given effect, for a message.</summary>
     public static string List(OperationEffect effect)
     {
         var names = All.Where(form => form.Effect == effect).Select(form => form.Name).ToArray();

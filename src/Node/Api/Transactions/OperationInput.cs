@@ -4,7 +4,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>An operation as a caller writes it, and its result as the caller is told.</summary>
+/// <summary>
+/// A parsed operation of a transaction or a batch. Each subclass parses one kind of operation, binds it to its table's
+/// definition, and writes its result as JSON.
+/// </summary>
 internal abstract class OperationInput(OperationHead head)
 {
     /// <summary>The members that every operation has.</summary>
@@ -19,20 +22,23 @@ internal abstract class OperationInput(OperationHead head)
     /// <summary>Whether it only reads.</summary>
     public bool IsRead => head.Form.Effect == OperationEffect.Reads;
 
-    /// <summary>The operation as far as the request alone says. Authorisation asks it for its keys, so binding must touch no others.</summary>
+    /// <summary>
+    /// The operation as parsed, before binding. Access is checked against its keys, so binding must not touch any
+    /// others.
+    /// </summary>
     public abstract Operation Stated { get; }
 
-    /// <summary>Whether the key of the row it writes was left to the cluster.</summary>
+    /// <summary>Whether the cluster generates the key of the row that it writes.</summary>
     public virtual bool MakesKey => false;
 
-    /// <summary>The lease that it names or makes.</summary>
+    /// <summary>The lease that it names or creates.</summary>
     public virtual LeaseChoice Lease => default;
 
-    /// <summary>Reads an operation from what is left of an object.</summary>
+    /// <summary>Parses an operation from the unread members of an object.</summary>
     /// <param name="reader">The object.</param>
-    /// <param name="place">Where it stands in the request.</param>
-    /// <param name="longestValue">The longest value, in bytes.</param>
-    /// <param name="operation">What was read; of no use after a fault.</param>
+    /// <param name="place">Its path in the request body, for errors.</param>
+    /// <param name="longestValue">The maximum length of a value, in bytes.</param>
+    /// <param name="operation">The operation; meaningless after an error.</param>
     public static Fault? Read(ObjectReader reader, string place, int longestValue, out OperationInput operation)
     {
         operation = null!;
@@ -59,9 +65,9 @@ internal abstract class OperationInput(OperationHead head)
         return null;
     }
 
-    /// <summary>Writes the members that tell what it did.</summary>
-    /// <param name="json">Where they go.</param>
-    /// <param name="result">What it did.</param>
+    /// <summary>Writes the JSON members that describe its result.</summary>
+    /// <param name="json">The writer.</param>
+    /// <param name="result">The result.</param>
     /// <param name="revision">The revision of its transaction.</param>
     /// <param name="rows">Writes the rows that it read.</param>
     public abstract void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows);
@@ -73,9 +79,9 @@ internal abstract class OperationInput(OperationHead head)
     }
 }
 
-/// <summary>The members that every operation has, and the node's limit for the others.</summary>
+/// <summary>The members that every operation has, and the node's limit on values.</summary>
 /// <param name="Form">Which operation it is.</param>
-/// <param name="Place">Where it stands in the request.</param>
+/// <param name="Place">Its path in the request body, for errors.</param>
 /// <param name="Table">The table's name.</param>
-/// <param name="LongestValue">The longest value, in bytes.</param>
+/// <param name="LongestValue">The maximum length of a value, in bytes.</param>
 internal readonly record struct OperationHead(OperationForm Form, string Place, string Table, int LongestValue);

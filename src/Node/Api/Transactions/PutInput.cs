@@ -5,7 +5,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"put","key":"a","value":"…"}</c>. Without a key the cluster makes one.</summary>
+/// <summary>
+/// The operation that writes a row: <c>{"op":"put","key":"a","value":"…"}</c>. Without a key, the cluster generates
+/// one.
+/// </summary>
 internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonElement? row) : OperationInput(head)
 {
     /// <inheritdoc/>
@@ -17,7 +20,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put stated, JsonEle
     /// <inheritdoc/>
     public override LeaseChoice Lease => stated.Lease;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static PutInput Read(ObjectReader reader, OperationHead head)
     {
         var lease = ReadLease(reader);

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary><c>{"op":"range","prefix":"a/","limit":10}</c>.</summary>
+/// <summary>The operation that reads a range: <c>{"op":"range","prefix":"a/","limit":10}</c>.</summary>
 internal sealed class RangeInput(OperationHead head, Operation.Range stated) : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Stated => stated;
 
-    /// <summary>Takes its members.</summary>
+    /// <summary>Parses the operation's members.</summary>
     public static RangeInput Read(ObjectReader reader, OperationHead head)
     {
         var range = reader.Range(head.Table);

@@ -5,14 +5,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Writes rows of a table as the next values.</summary>
+/// <summary>Writes rows of a table as the next JSON values.</summary>
 internal delegate void RowOutput(Utf8JsonWriter json, string table, ReadOnlySpan<Row> rows, bool keysOnly);
 
-/// <summary>Writes what a transaction did.</summary>
+/// <summary>Writes the result of a transaction as JSON.</summary>
 internal static class ResultWriter
 {
-    /// <summary>The answer.</summary>
-    /// <param name="transacted">What was done.</param>
+    /// <summary>Returns the complete response.</summary>
+    /// <param name="transacted">The transaction's outcome.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
     /// <param name="rows">Writes the rows that were read.</param>
     public static byte[] Show(
@@ -24,9 +24,9 @@ internal static class ResultWriter
             json.WriteEndObject();
         });
 
-    /// <summary>The members of the answer.</summary>
-    /// <param name="json">Where they go.</param>
-    /// <param name="transacted">What was done.</param>
+    /// <summary>Writes the members of the response.</summary>
+    /// <param name="json">The writer.</param>
+    /// <param name="transacted">The transaction's outcome.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
     /// <param name="rows">Writes the rows that were read.</param>
     public static void WriteAll(
@@ -47,7 +47,7 @@ internal static class ResultWriter
         json.WriteEndArray();
     }
 
-    /// <summary>The members that tell what the only operation of a transaction did.</summary>
+    /// <summary>Writes the members that describe the result of a transaction's only operation.</summary>
     public static void WriteOnly(Utf8JsonWriter json, Outcome.Transacted transacted, OperationInput operation)
     {
         Invariant.Holds(transacted.Results.Length == 1 && !operation.IsRead, "it is one operation, which writes");

@@ -7,9 +7,11 @@ namespace RaftCluster.Node.Api;
 /// <summary>Reads the members of a request that name keys, ranges and leases.</summary>
 internal static class RowMembers
 {
-    /// <summary>Takes a key, or what keys begin with or end before.</summary>
+    /// <summary>Reads a key, a prefix or a bound of a range.</summary>
     /// <param name="reader">The object.</param>
-    /// <param name="name">The member; of <c>kv</c> also that with 64 behind it, for bytes that are no text.</param>
+    /// <param name="name">
+    /// The member. For <c>kv</c>, the same name with the suffix 64 may give the bytes as base64.
+    /// </param>
     /// <param name="table">The table.</param>
     /// <param name="mayBeEmpty">Whether it is a bound or a prefix, not a key.</param>
     /// <returns>Null when there is none.</returns>
@@ -39,7 +41,7 @@ internal static class RowMembers
         return key;
     }
 
-    /// <summary>Takes a key that must be there.</summary>
+    /// <summary>Reads the required member <c>key</c>.</summary>
     public static byte[] RequiredKey(this ObjectReader reader, string table)
     {
         var key = reader.Key("key", table);
@@ -51,7 +53,7 @@ internal static class RowMembers
         return key ?? [];
     }
 
-    /// <summary>Takes a prefix, or the bounds of a range.</summary>
+    /// <summary>Reads a prefix, or the bounds of a range.</summary>
     public static KeyRange Range(this ObjectReader reader, string table)
     {
         var prefix = reader.Key("prefix", table, true);
@@ -70,7 +72,7 @@ internal static class RowMembers
         return prefix is not null ? KeyRange.Prefix(prefix) : new KeyRange(start, end);
     }
 
-    /// <summary>Takes a lease's id: a number, or the same as text; null when there is none.</summary>
+    /// <summary>Reads a lease's id, as a number or a string; null when the member is missing.</summary>
     public static long? Lease(this ObjectReader reader, string name)
     {
         if (reader.Kind(name) != JsonValueKind.String)

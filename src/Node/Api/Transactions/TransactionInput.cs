@@ -6,22 +6,27 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A transaction as a caller writes it: <c>{"if":[…],"then":[…],"else":[…]}</c>.</summary>
+/// <summary>
+/// A parsed transaction: <c>{"if":[…],"then":[…],"else":[…]}</c>. It does not depend on any table's definition yet;
+/// binding it to its tables gives the <see cref="Transaction"/> that is proposed.
+/// </summary>
 internal sealed record TransactionInput(
     ImmutableArray<ConditionInput> If, ImmutableArray<OperationInput> Then, ImmutableArray<OperationInput> Else)
 {
-    /// <summary>The most bytes of a branch's rows. Defaults can make them far longer than the body.</summary>
+    /// <summary>
+    /// The maximum size of a branch's rows, in bytes. Defaults can make them far longer than the body.
+    /// </summary>
     public static long MostRowBytes { get; } = MemoryPlan.OfProcess.TransactionRows;
 
-    /// <summary>Reads a transaction, which is strict JSON already.</summary>
+    /// <summary>Parses a transaction from JSON that was already checked to be strict.</summary>
     public static Fault? Read(JsonElement json, int longestValue, out TransactionInput transaction) =>
         Read(new ObjectReader(json), longestValue, out transaction);
 
-    /// <summary>Reads a transaction from what is left of an object.</summary>
+    /// <summary>Parses a transaction from the unread members of an object.</summary>
     /// <param name="reader">The object.</param>
-    /// <param name="longestValue">The longest value, in bytes.</param>
-    /// <param name="transaction">What was read.</param>
-    /// <param name="place">Where it stands in the request; empty when it is all of it.</param>
+    /// <param name="longestValue">The maximum length of a value, in bytes.</param>
+    /// <param name="transaction">The parsed result.</param>
+    /// <param name="place">Its path in the request body; empty when it is the whole body.</param>
     public static Fault? Read(ObjectReader reader, int longestValue, out TransactionInput transaction, string place = "")
     {
         transaction = new TransactionInput([], [], []) { Place = place };
@@ -43,18 +48,18 @@ internal sealed record TransactionInput(
         return fault ?? transaction.CheckTogether();
     }
 
-    /// <summary>Where it stands in the request; empty when it is all of it.</summary>
+    /// <summary>Its path in the request body; empty when it is the whole body.</summary>
     public string Place { get; init; } = "";
 
     private string PlaceOf(string member) => Places.Join(Place, member);
 
-    /// <summary>Whether it changes nothing, whatever its conditions come to.</summary>
+    /// <summary>Whether neither branch changes anything.</summary>
     public bool OnlyReads => Then.All(operation => operation.IsRead) && Else.All(operation => operation.IsRead);
 
-    /// <summary>Whether its answer may hold rows.</summary>
+    /// <summary>Whether its response may hold rows.</summary>
     public bool HasReads => Then.Any(static read => read.IsRead) || Else.Any(static read => read.IsRead);
 
-    /// <summary>The keys that it may read or write, whatever its conditions come to.</summary>
+    /// <summary>The keys that its conditions and either branch may read or write.</summary>
     public IEnumerable<TouchedKeys> Touches() => If.Select(condition => TouchedKeys.Row(condition.Table, condition.Key, writes: false))
         .Concat(Then.Concat(Else).SelectMany(operation => operation.Stated.Touches()));
 
@@ -71,7 +76,7 @@ internal sealed record TransactionInput(
         .Concat(Then.Concat(Else).Select(operation => (operation.Table, operation.Place)))
         .DistinctBy(named => named.Item1);
 
-    /// <summary>What is proposed, when its tables are known.</summary>
+    /// <summary>Builds the transaction to propose, from the definitions of its tables.</summary>
     public Fault? Bind(IReadOnlyDictionary<string, Table> tables, Moment moment, out Transaction transaction)
     {
         transaction = Transaction.Of();
@@ -135,7 +140,9 @@ internal sealed record TransactionInput(
         return SameRow(operations, tables);
     }
 
-    /// <summary>Two rows of one revision can't both have it for a key.</summary>
+    /// <summary>
+    /// Rejects two inserts into a table whose keys are revisions, because both rows would get the same key.
+    /// </summary>
     private static Fault? SameRow(ImmutableArray<OperationInput> operations, IReadOnlyDictionary<string, Table> tables)
     {
         var second = operations

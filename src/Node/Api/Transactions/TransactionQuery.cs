@@ -3,17 +3,17 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Answers a transaction that only reads from one view of the rows.</summary>
+/// <summary>Runs a transaction that only reads on one view of the local rows, without going through the log.</summary>
 internal static class TransactionQuery
 {
-    // What an idempotency key is good for: through the log, so that the answer is kept, goes what is as small as a write.
+    // With an idempotency key, a read within these limits goes through the log, so that its response is stored.
     private const int MostRowsKept = 256;
     private const int MostBytesKept = 64 << 10;
     private const int MostBytesCompared = 8 << 20;
 
     /// <summary>
-    /// Whether a transaction is answered so. Under an idempotency key a small answer is kept in the log, and given again when the request
-    /// comes again; a large one is read anew, which does no harm.
+    /// Whether a transaction should run here rather than through the log. Under an idempotency key, a small response is
+    /// stored by the log and returned again to a retry. A large one is read again, which does no harm.
     /// </summary>
     public static bool IsOne(RequestContext request, TransactionInput input)
     {
@@ -33,7 +33,7 @@ internal static class TransactionQuery
             _ => read.Walked > MostRowsKept || read.Bytes > MostBytesKept || read.BytesFound > MostBytesCompared);
     }
 
-    /// <summary>Does it, and lets others go first when it takes long.</summary>
+    /// <summary>Runs the transaction, and yields to other reads when it takes long.</summary>
     public static async ValueTask<Result> RunAsync(RequestContext request, TransactionInput input, IRowReader view, Pace pace)
     {
         var unbound = TransactionWrite.Bind(request, input, view, out var transaction);

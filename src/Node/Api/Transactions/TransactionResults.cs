@@ -3,18 +3,20 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Writes what a transaction did, with rows in the form that their tables had.</summary>
+/// <summary>
+/// Builds the response of a transaction, with its rows formatted by the definitions that their tables had then.
+/// </summary>
 internal static class TransactionResults
 {
     /// <summary>The result as JSON.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="result">What the transaction did.</param>
+    /// <param name="result">The transaction's result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static AnswerRows Show(NodeServices node, Result.Transacted result, IRowReader? view)
     {
         using var newest = view is null ? node.Store.Read() : null;
         var (rows, (input, outcome)) = (view ?? newest!, result);
-        // What went through the log is answered by the leader, which counts the times itself.
+        // The leader responds to a transaction that went through the log, and it tracks the leases' times itself.
         var leaseTimes = result.LeaseTimes
             ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.OfLeader(node, leases, outcome.Revision) : null);
         var answer = new AnswerRows();
@@ -55,8 +57,8 @@ internal static class TransactionResults
     }
 
     /// <summary>
-    /// The table as it was when the transaction was done, which is as it was required to be: so a replay shows rows as the
-    /// first answer did. If that history was dropped, rows are shown as they were kept.
+    /// The format of a table's rows at the transaction's revision, so that a replay formats them as the first response
+    /// did. If that revision was compacted, rows are returned as they were stored.
     /// </summary>
     private static RowForm FormOf(
         Definitions definitions, IRowReader rows, string table, long revision,

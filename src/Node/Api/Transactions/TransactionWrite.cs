@@ -26,7 +26,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             return await base.DecideAsync(request, key, deadline);
         }
 
-        // What was done under its key before is still told.
+        // A retry still gets the outcome that is stored under its key.
         return (key is null ? null : await Proposals.CatchUpAsync(request, key, deadline)) ?? new Decision(null, problem);
     }
 
@@ -34,12 +34,26 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
-        return Bind(request, input, rows, out var transaction) is { } problem ? Plan.Refuse(problem)
-            : Plan.Propose(!_isOlder && Clear(request, transaction) is { } clearing ? EntryCodec.EncodeTransaction(clearing) : EntryCodec.EncodeTransaction(transaction));
+        if (Bind(request, input, rows, out var transaction) is { } problem)
+        {
+            return Plan.Refuse(problem);
+        }
+
+        var clearing = _isOlder ? null : Clear(request, transaction);
+        return Plan.Propose(clearing is null ? EntryCodec.EncodeTransaction(transaction) : EntryCodec.EncodeTransaction(clearing));
     }
 
     /// <inheritdoc/>
-    public override bool TryOlder() => !_isOlder && (_isOlder = true);
+    public override bool TryOlder()
+    {
+        if (_isOlder)
+        {
+            return false;
+        }
+
+        _isOlder = true;
+        return true;
+    }
 
     /// <summary>Whether an operation of either branch names a lease.</summary>
     public static bool NamesLease(TransactionInput input) =>
@@ -51,7 +65,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
 
     private static bool IsRangeDelete(OperationInput operation) => operation is DeleteRangeInput;
 
-    /// <summary>The same as a clearing, when many rows are removed at its end: nobody waits for these then. Null for all others.</summary>
+    /// <summary>
+    /// Converts a transaction that only reads and then removes a large range into a clearing, which blocks no other
+    /// write. Returns null for any other transaction.
+    /// </summary>
     private static Clearing? Clear(RequestContext request, Transaction transaction)
     {
         if (transaction.Then is not [.. var first, Operation.DeleteRange last] || !first.All(operation => operation is Operation.Get or Operation.Range))
@@ -65,7 +82,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             : null;
     }
 
-    /// <summary>Binds a transaction to its tables as they stand here, and to this moment.</summary>
+    /// <summary>Binds a transaction to its tables' current definitions and the current time, and encodes it.</summary>
     public static Plan Prepare(RequestContext request, TransactionInput input)
     {
         using var rows = request.Node.Store.Read();
@@ -74,7 +91,9 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             : Plan.Propose(EntryCodec.EncodeTransaction(transaction));
     }
 
-    /// <summary>Binds a transaction to its tables as they stand in a view of the rows, and to this moment.</summary>
+    /// <summary>
+    /// Binds a transaction to its tables' definitions in a view of the rows, and to the current time.
+    /// </summary>
     public static Problem? Bind(RequestContext request, TransactionInput input, IRowReader rows, out Transaction transaction)
     {
         transaction = Transaction.Of();
@@ -115,7 +134,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => FieldOf(failed, input);
 
-    /// <summary>Where the operation that failed stands in the request; null when none did.</summary>
+    /// <summary>The path of the failed operation in the request body; null when no operation failed.</summary>
     public static string? FieldOf(Outcome.Failed failed, TransactionInput input)
     {
         var branch = failed.InElse ? input.Else : input.Then;

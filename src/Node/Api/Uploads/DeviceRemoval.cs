@@ -3,14 +3,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Forgets a device. Its next upload is out of step, unless that is its first.</summary>
+/// <summary>
+/// Removes the record of a device. Its next upload is then rejected as out of step, unless that is its first.
+/// </summary>
 /// <param name="key">The SHA-256 of its id, in hexadecimal digits.</param>
 internal sealed class DeviceRemoval(string key) : PlainWrite(EntryCodec.EncodeTransaction(
     new Transaction([], [], [new Operation.ForgetDevice(Encoding.ASCII.GetBytes(key))], [])))
 {
     public const int KeyLength = 64;
 
-    /// <summary>Rejects what is no key of a device.</summary>
+    /// <summary>Validates the key of a device.</summary>
     public static Problem? Check(string key) => key.Length == KeyLength && key.All(char.IsAsciiHexDigitLower)
         ? null
         : Problem.Malformed("device", $"device is the SHA-256 of its id, as {KeyLength} hexadecimal digits");

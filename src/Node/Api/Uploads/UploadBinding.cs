@@ -8,17 +8,22 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Binds an upload to its tables as they stand on the leader. It checks rights and types write by write, and leaves
-/// all that depends on rows to the state machine.
+/// Builds the transaction for a device's upload from the tables' definitions on the leader. It checks access and types
+/// for each write, and leaves everything that depends on rows to the state machine.
 /// </summary>
 internal sealed class UploadBinding(RequestContext request, UploadInput input, IRowReader rows)
 {
-    /// <summary>The most bytes that definitions and generated values may add to an upload's entry.</summary>
+    /// <summary>
+    /// The maximum number of bytes that definitions and generated values may add to an upload's entry.
+    /// </summary>
     private const int MostAdded = 2 << 20;
 
     private const int LongestDetail = 300;
 
-    /// <summary>The quota of a token that is no administrator's: its devices, and their refusals' bytes.</summary>
+    /// <summary>
+    /// The quota of a token that is not an administrator's: the number of its devices, and the bytes of their stored
+    /// rejections.
+    /// </summary>
     private const long MaximumDevices = 100_000;
     private const long MaximumOutcomeBytes = 2 << 20;
 
@@ -56,7 +61,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         var upload = new Operation.Upload(
             SenderOf(), request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. refused]);
 
-        // A missing table is required too: this node may be behind, and a refusal is kept for ever.
+        // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
         var required = _found.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
         return new Transaction([.. required], [], [upload], []);
     }
@@ -76,7 +81,9 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         _ => null,
     };
 
-    /// <summary>Checks the columns that are changed. So an app may go on naming a column that was removed.</summary>
+    /// <summary>
+    /// Checks only the columns that changed, so that an app may continue to send a column that was removed.
+    /// </summary>
     private static Fault? CheckColumns(TableDefinition definition, JsonElement? seen, JsonElement value)
     {
         Dictionary<string, JsonElement>? before = null;
@@ -208,7 +215,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             _ => [],
         };
 
-        // Without a device nothing is remembered, so a repeat would add to a sum again.
+        // Without a device, retries are not recognized, so one would add to a sum again.
         return new TableColumn(
             column.Name,
             input.Sender is null ? ColumnRule.Newest : column.Merge,

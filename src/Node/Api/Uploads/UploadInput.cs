@@ -6,29 +6,29 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A change of one row, as a device states it. Whether it fits its table is decided later.</summary>
+/// <summary>A change of one row, as a device sends it. It is checked against its table later.</summary>
 /// <param name="Table">The table's name.</param>
 /// <param name="Key">The row's key.</param>
 /// <param name="Base">The row as the device saw it; null for an insert.</param>
-/// <param name="Value">What the device made of it; null for a delete.</param>
+/// <param name="Value">The row after the device's change; null for a delete.</param>
 internal sealed record StatedRow(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
 
-/// <summary>Rows that change together, as a device states them.</summary>
+/// <summary>Rows that change atomically, as a device sends them.</summary>
 internal sealed record StatedWrite(string Id, bool Wins, StatedRow[] Rows);
 
-/// <summary>The body of an upload. It lives as long as the JSON that it was read from.</summary>
-/// <param name="Sender">The device; null if nothing is to be remembered.</param>
+/// <summary>The parsed body of an upload. It is valid only as long as the JSON that it was read from.</summary>
+/// <param name="Sender">The device; null if the upload names none, and so is not recorded.</param>
 /// <param name="Writes">The writes, in order.</param>
 internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
 {
-    /// <summary>The most rows of all writes together, and the most writes.</summary>
+    /// <summary>The maximum number of rows in all writes together, which also limits the number of writes.</summary>
     public const int MostRows = 1000;
 
-    /// <summary>The most characters of a device's id, and of a write's.</summary>
+    /// <summary>The maximum length of a device's id and of a write's id, in characters.</summary>
     public const int LongestId = 1024;
 
     /// <summary>Reads a body.</summary>
-    /// <returns>What is wrong with its form; null when nothing is.</returns>
+    /// <returns>The error; null if the body is well-formed.</returns>
     public static Fault? Read(JsonElement json, ReadOnlySpan<byte> body, out UploadInput input)
     {
         var reader = new ObjectReader(json);
@@ -45,7 +45,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
             reader.Fail(new Fault("writes", $"have more than {MostRows} rows together", FaultKind.TooLong));
         }
 
-        // Whoever reads $devices must not learn an id, for an id is all that a device shows.
+        // Only a hash is stored: a reader of $devices must not learn an id, because the id alone identifies a device.
         var key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(device ?? "")));
         var sender = number is { } stated
             ? new UploadSender(Encoding.ASCII.GetBytes(key), stated, Hash128.Read(SHA256.HashData(body)))

@@ -3,10 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The writes that a device made by itself, merged into the rows in one revision.</summary>
+/// <summary>Merges the writes that a device made offline into the rows, in one revision.</summary>
 internal sealed class UploadWrite(UploadInput input) : Write
 {
-    /// <summary>The code of a refusal.</summary>
+    /// <summary>The code of a rejection.</summary>
     public static ProblemCode CodeOf(RefusalKind kind) => kind switch
     {
         RefusalKind.Conflict => ProblemCode.Conflict,
@@ -21,7 +21,7 @@ internal sealed class UploadWrite(UploadInput input) : Write
     };
 
     /// <inheritdoc/>
-    /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one refuses only its write.</remarks>
+    /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one rejects only its write.</remarks>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
     /// <inheritdoc/>

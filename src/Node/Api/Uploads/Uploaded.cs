@@ -2,6 +2,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>An upload's writes were applied, but for those that were refused.</summary>
+/// <summary>An upload's writes were applied, except for those that were rejected.</summary>
 internal sealed record Uploaded(long Revision, StatedWrite[] Writes, IReadOnlyList<UploadRefusal> Refusals)
     : Result;

@@ -7,23 +7,23 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Access;
 
-/// <summary>What becomes of a user's or a role's row.</summary>
+/// <summary>A change to the row of a user or a role, or the rejection of that change.</summary>
 /// <param name="Value">Its new value; null to delete it.</param>
-/// <param name="Format">The oldest entry format whose readers understand that.</param>
-/// <param name="Refusal">Why it stays as it is; null when it changes.</param>
+/// <param name="Format">The oldest entry format that supports the new value.</param>
+/// <param name="Refusal">Why the change is rejected; null if it is accepted.</param>
 internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Refusal = null)
 {
-    /// <summary>A refusal.</summary>
+    /// <summary>A rejection.</summary>
     public static implicit operator RowEdit(EtcdStatus refusal) => new(null, Refusal: refusal);
 
-    /// <summary>A token is stored.</summary>
+    /// <summary>An edit that stores a token.</summary>
     public static RowEdit Of(TokenRow token) => new(token.ToJson(), token.Format);
 }
 
-/// <summary>Reads and edits the rows of users and roles.</summary>
-/// <param name="api">What the node consists of.</param>
+/// <summary>Reads and edits the system rows that store users and roles, for etcd's Auth service.</summary>
+/// <param name="api">The node's services.</param>
 /// <param name="proposals">Proposes the edits.</param>
-/// <param name="reads">Gives the views.</param>
+/// <param name="reads">Provides views of the rows.</param>
 internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, EtcdReads reads)
 {
     /// <summary>etcd's name for the role that may do everything.</summary>
@@ -34,11 +34,11 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
         "raftcluster: roles with key ranges and short passwords need state version 5, which all members must have: "
         + "'raftctl status' shows them");
 
-    /// <summary>The right of a role that is there without being defined; null for any other name.</summary>
+    /// <summary>The right of a built-in role; null for any other name.</summary>
     public static Right? FixedRightOf(string role) =>
         role == Root ? Right.Admin : Rights.Read(role) is not Right.Site and var right ? right : null;
 
-    /// <summary>Answers from the newest rows.</summary>
+    /// <summary>Builds a response from a linearizable read of the rows.</summary>
     public async ValueTask<Reply> ReadAsync(EtcdCall call, Func<IRowReader, Reply> answer)
     {
         if (await reads.ConfirmAsync(call) is { } late)
@@ -50,12 +50,14 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
         return answer(rows);
     }
 
-    /// <summary>Edits a row, unless somebody else does so at the same time: then it looks again.</summary>
+    /// <summary>Edits a row with compare-and-swap, and retries if the row was changed concurrently.</summary>
     /// <param name="call">The request.</param>
     /// <param name="table">The row's table.</param>
     /// <param name="name">Its key.</param>
-    /// <param name="edit">Decides by the newest rows, and by the row if it is there.</param>
-    /// <param name="answer">The answer for a success.</param>
+    /// <param name="edit">
+    /// Computes the edit from the current rows and from the row, which is null if it does not exist.
+    /// </param>
+    /// <param name="answer">The response for a success.</param>
     public async ValueTask<Reply> EditAsync(
         EtcdCall call, string table, string name, Func<IRowReader, Row?, RowEdit> edit, IMessage answer)
     {
@@ -97,7 +99,7 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
 
             if (outcome is Outcome.Transacted { Succeeded: true })
             {
-                // The next request at this node must meet the new rights.
+                // The next request on this node must see the new rights.
                 await api.Session.CatchUpAsync();
                 return Reply.Of(answer);
             }

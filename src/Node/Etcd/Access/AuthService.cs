@@ -5,15 +5,15 @@ using RaftCluster.Node.Etcd.Wire;
 namespace RaftCluster.Node.Etcd.Access;
 
 /// <summary>
-/// etcd's service <c>Auth</c>, as far as it logs clients in: a user is a token's name, a password its secret or what
-/// that is made of.
+/// The login methods of etcd's <c>Auth</c> service. An etcd user is the name of a token, and the password is either the
+/// token's secret or a password from which that secret is derived.
 /// </summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
-/// <param name="reads">Gives the views.</param>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="reads">Provides views of the rows.</param>
 internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {
-    /// <summary>Tells whether clients need to log in.</summary>
+    /// <summary>Reports whether clients need to log in.</summary>
     public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>
         new(Reply.Of(new AuthStatusResponse { Header = headers.At(0), Enabled = api.Authenticator is not null }));
 
@@ -40,7 +40,7 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
                 return EtcdStatus.NoLeader;
             }
 
-            // A token of the file has no name: etcd's name for who may do everything stands for it.
+            // A token from the admin token file has no name, so it logs in as etcd's user root.
             if (caller is not null && (token == named || caller.Name == Authenticator.NameOfFile))
             {
                 return Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = token });
@@ -58,14 +58,14 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             ?? EtcdStatus.AuthenticationFailed;
     }
 
-    /// <summary>Finds a user whose secret is made of a password.</summary>
+    /// <summary>Finds a user whose secret is derived from a password.</summary>
     private TokenRow? FindSalted(string name)
     {
         using var rows = reads.Read();
         return TokenRow.Find(rows, name) is { Password: not null } token ? token : null;
     }
 
-    /// <returns>The answer; null without such a user, or for a wrong password.</returns>
+    /// <returns>The response; null without such a user, or for a wrong password.</returns>
     private async ValueTask<Reply?> OpenAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
     {
         if (user is null)

@@ -5,13 +5,16 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Etcd.Access;
 
-/// <summary>Tells who an etcd client is, and refuses as etcd does.</summary>
-/// <param name="api">What the node consists of.</param>
+/// <summary>Authenticates etcd clients, and rejects bad credentials with the statuses that etcd uses.</summary>
+/// <param name="api">The node's services.</param>
 internal sealed class EtcdAccess(NodeServices api)
 {
     private const string Scheme = "Bearer ";
 
-    /// <summary>By what a client says who it is: etcd's send the token bare, in a header of its own or in the usual one, or show a certificate.</summary>
+    /// <summary>
+    /// Reads a request's credentials. etcd's clients send the token without a scheme, in the header <c>token</c> or
+    /// <c>Authorization</c>, or present a certificate.
+    /// </summary>
     public static Credentials ShownBy(HttpRequest request, NodeSecurity security)
     {
         var text = request.Headers["token"].ToString() is { Length: > 0 } token ? token : request.Headers.Authorization.ToString();
@@ -19,8 +22,8 @@ internal sealed class EtcdAccess(NodeServices api)
             : new(text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? text : Scheme + text);
     }
 
-    /// <summary>Who a client is.</summary>
-    /// <returns>Null without a refusal when nobody needs a token.</returns>
+    /// <summary>Authenticates a client.</summary>
+    /// <returns>The caller or the rejection. Both are null if the node requires no tokens.</returns>
     public async ValueTask<(Caller? Caller, EtcdStatus? Refusal)> AdmitAsync(Credentials shown)
     {
         if (api.Authenticator is not { } keeper)
@@ -40,7 +43,7 @@ internal sealed class EtcdAccess(NodeServices api)
 
         var (caller, problem) = await keeper.FindNewestAsync(shown);
         return caller is not null ? (caller, null)
-            // Whether the token is new can't be told now. Clients take a token that is called wrong for lost.
+            // The token may be newer than this node's rows. Do not call it invalid, because clients would discard it.
             : problem!.Retryable ? (null, EtcdStatus.NoLeader)
             : (null, shown.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
     }

@@ -9,16 +9,18 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Access;
 
-/// <summary>Writes what administrators ask for by etcd's API to the audit log, under the names that it has in the HTTP API.</summary>
+/// <summary>
+/// Records administrative calls of etcd's API in the audit log, under the action names that the HTTP API uses.
+/// </summary>
 /// <param name="http">The request.</param>
 internal sealed partial class EtcdAudit(Call http)
 {
     private static readonly JsonFormatter _formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
 
-    /// <summary>Answers an action between its two lines.</summary>
-    /// <param name="method">The method, which has an action.</param>
+    /// <summary>Runs an action, and writes an audit line before and after it.</summary>
+    /// <param name="method">The method, which must have an audit action.</param>
     /// <param name="request">The request.</param>
-    /// <param name="answer">Answers it.</param>
+    /// <param name="answer">Runs the action.</param>
     public async ValueTask<Reply> AnswerAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> answer)
     {
         if (http.Api.Audit is not { } audit)
@@ -56,7 +58,7 @@ internal sealed partial class EtcdAudit(Call http)
         return reply;
     }
 
-    /// <summary>Writes that somebody may not ask for an action.</summary>
+    /// <summary>Records that a request for an action was rejected.</summary>
     public async ValueTask RefuseAsync(EtcdMethod method, EtcdStatus refusal)
     {
         if (method.Action is null
@@ -100,7 +102,7 @@ internal sealed partial class EtcdAudit(Call http)
         }
     }
 
-    /// <summary>Writes the request as the JSON gateway has it, without secrets.</summary>
+    /// <summary>Writes the request in the JSON gateway's format, without secrets.</summary>
     private static void WriteBody(Utf8JsonWriter json, IMessage request)
     {
         json.WritePropertyName("body");

@@ -2,10 +2,10 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Etcd.Access;
 
-/// <summary>The line of <see cref="Permissions"/> for each of etcd's methods.</summary>
+/// <summary>Maps each of etcd's methods to the right that it requires, from <see cref="Permissions"/>.</summary>
 internal static class EtcdPermissions
 {
-    /// <summary>What a method needs. One that is not listed is for administrators.</summary>
+    /// <summary>The right that a method requires. Methods that are not listed are for administrators.</summary>
     /// <param name="method">Its service and name, without the package.</param>
     public static Right Of(string method) => method switch
     {
@@ -13,7 +13,7 @@ internal static class EtcdPermissions
         "Cluster/MemberList" or "Maintenance/Status" or "Maintenance/Alarm" => Permissions.SeeCluster,
         "Auth/UserGet" or "Auth/RoleGet" or "Auth/RoleList" => Permissions.SeeCluster,
 
-        // The stream alone shows no rows. Clients expect each watch on it to be rejected by itself.
+        // The stream itself reveals no rows. Clients expect each watch on it to be rejected individually.
         "Watch/Watch" => Permissions.SeeCluster,
         "KV/Range" or "KV/RangeStream" or "KV/Txn" or "Election/Leader" or "Election/Observe" => Permissions.Read,
         "Lease/LeaseTimeToLive" or "Lease/LeaseLeases" => Permissions.Read,

@@ -11,10 +11,11 @@ using Kind = RaftCluster.Node.Etcd.Messages.Permission.Types.Type;
 namespace RaftCluster.Node.Etcd.Access;
 
 /// <summary>
-/// etcd's roles. The fixed roles of tokens are there without being defined. A role that is defined under such a name
-/// takes its place, so a script that limits its own role <c>admin</c> to some keys makes no administrators.
+/// The role methods of etcd's <c>Auth</c> service. The built-in roles of tokens exist without being defined. A role
+/// that is defined under such a name overrides the built-in one, so a script that limits its own role <c>admin</c> to
+/// some keys does not create administrators.
 /// </summary>
-/// <param name="headers">Makes the answers' headers.</param>
+/// <param name="headers">Creates response headers.</param>
 /// <param name="rows">Reads and edits the roles.</param>
 internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 {
@@ -37,7 +38,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             return new(request.Name.Length == 0 ? EtcdStatus.RoleEmpty : _tooLong);
         }
 
-        // Scripts for etcd add the role root before they grant it. Here it is always there.
+        // Scripts for etcd add the role root before they grant it. Here it always exists.
         var answer = new AuthRoleAddResponse { Header = headers.At(0) };
         return request.Name == AccessRows.Root
             ? new(Reply.Of(answer))
@@ -69,7 +70,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 new AuthRoleGrantPermissionResponse { Header = headers.At(0) });
     }
 
-    /// <summary>Takes from a role the permission that names exactly these keys.</summary>
+    /// <summary>Revokes the role's permission for exactly these keys.</summary>
     public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthRoleRevokePermissionRequest request)
     {
         var revoked = Read(request.Key, request.RangeEnd, Kind.Readwrite);
@@ -82,7 +83,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             new AuthRoleRevokePermissionResponse { Header = headers.At(0) });
     }
 
-    /// <summary>Lists the fixed roles, and those defined ones that the caller may see.</summary>
+    /// <summary>Lists the built-in roles, and the defined roles that the caller may see.</summary>
     public ValueTask<Reply> ListAsync(EtcdCall call, AuthRoleListRequest request) => rows.ReadAsync(call, view =>
     {
         var defined = view.Range(SystemTables.Roles, KeyRange.All, view.Position.Revision)
@@ -92,7 +93,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         return Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { all } });
     });
 
-    /// <summary>Tells what a role may do to keys.</summary>
+    /// <summary>Returns a role's permissions.</summary>
     public ValueTask<Reply> GetAsync(EtcdCall call, AuthRoleGetRequest request) => rows.ReadAsync(call, view =>
     {
         var answer = new AuthRoleGetResponse { Header = headers.At(0) };

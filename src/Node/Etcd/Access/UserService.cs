@@ -8,9 +8,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Access;
 
-/// <summary>etcd's users. A user is a token, which has one fixed role and may be granted defined ones.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
+/// <summary>
+/// The user methods of etcd's <c>Auth</c> service. A user is a token, which has one built-in role and may be granted
+/// defined roles.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
 /// <param name="rows">Reads and edits the tokens.</param>
 internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessRows rows)
 {
@@ -22,7 +25,10 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     private static readonly EtcdStatus _hashed = EtcdStatus.Unsupported(
         "raftcluster: hashedPassword is not supported, because nodes have no bcrypt: send the password itself");
 
-    /// <summary>Says whether nodes ask for tokens already, for that is an option of theirs.</summary>
+    /// <summary>
+    /// Succeeds only if authentication is already in the requested state, because a startup option of the nodes
+    /// controls it.
+    /// </summary>
     public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
         new(api.Authenticator is null ? _switch : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
 
@@ -30,7 +36,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
         new(api.Authenticator is not null ? _switch : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
 
-    /// <summary>Makes a token, which may see how the cluster is, and nothing else yet.</summary>
+    /// <summary>Creates a token, which at first may only monitor the cluster.</summary>
     public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)
     {
         if (request.Name.Length == 0)
@@ -61,7 +67,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             new AuthUserAddResponse { Header = headers.At(0) });
     }
 
-    /// <summary>Tells a user's roles.</summary>
+    /// <summary>Returns a user's roles.</summary>
     public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request) =>
         (call.Caller?.Name == request.Name ? null : call.Refuse(Right.Admin)) ?? await rows.ReadAsync(call, view =>
             TokenRow.Find(view, request.Name) is { } user
@@ -98,12 +104,12 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             new AuthUserChangePasswordResponse { Header = headers.At(0) });
     }
 
-    /// <summary>Lets a token do what a role may.</summary>
+    /// <summary>Grants a role to a token.</summary>
     public ValueTask<Reply> GrantAsync(EtcdCall call, AuthUserGrantRoleRequest request) => EditAsync(
         call, request.User, (view, user) => RefuseLonger(call, user) ?? Grant(user, request.Role, view),
         new AuthUserGrantRoleResponse { Header = headers.At(0) });
 
-    /// <summary>Takes a role from a token.</summary>
+    /// <summary>Revokes a role from a token.</summary>
     public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthUserRevokeRoleRequest request) => EditAsync(
         call, request.Name, (_, user) => Revoke(user, request.Role),
         new AuthUserRevokeRoleResponse { Header = headers.At(0) });
@@ -148,7 +154,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return new EtcdStatus(StatusCode.FailedPrecondition, "raftcluster: the token of a site has no other role");
         }
 
-        // Each fixed role has the rights of those before it, so the greater one stays.
+        // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
         return user.On.IsEmpty || right is not Right.Admin
             ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
             : new EtcdStatus(StatusCode.FailedPrecondition,
@@ -157,18 +163,18 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     private static RowEdit Revoke(TokenRow user, string role)
     {
-        // One name may stand for a defined role and for the fixed one: the user loses both.
+        // One name may mean both a defined role and the built-in one. The user loses both.
         var rest = user with { Roles = user.Roles.RemoveAll(held => held.Name == role) };
         if (user.Right == AccessRows.FixedRightOf(role))
         {
-            // The scopes stay, or the next fixed role would be for all rows.
+            // Keep the token's key restrictions, or the next built-in role would apply to all rows.
             return RowEdit.Of(rest with { Right = Right.Monitor });
         }
 
         return rest.Roles.Length < user.Roles.Length ? RowEdit.Of(rest) : EtcdStatus.RoleNotGranted;
     }
 
-    /// <summary>Edits a token that is there, and forgets those of its roles that were deleted.</summary>
+    /// <summary>Edits an existing token, and drops its grants of roles that were deleted.</summary>
     private ValueTask<Reply> EditAsync(
         EtcdCall call, string name, Func<IRowReader, TokenRow, RowEdit> edit, IMessage answer) => rows.EditAsync(
         call,

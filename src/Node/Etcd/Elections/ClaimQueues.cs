@@ -6,15 +6,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Etcd.Elections;
 
 /// <summary>
-/// What this node's waiters for one name know together of the order of its claims. The rows are not stored in that
-/// order, so each waiter would read them all. New claims only come behind, and older ones can only go: a waiter that
-/// knows of an older claim waits for that, and reads the range only when it knows of none.
+/// Finds the predecessor of each waiter for an etcd lock or election. A claim is the row that a contender writes, and
+/// claims are ordered by creation revision. Rows are not stored in that order, so this node's waiters for one name
+/// share a cache of it, rather than each reading all claims. New claims only join at the end and old ones only
+/// disappear, so a waiter waits for any older claim that is cached, and reads the range only if there is none.
 /// </summary>
 /// <param name="read">Opens a view of the rows, which is never older than the one before.</param>
 /// <param name="reads">Paces the reads of a range.</param>
 internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
 {
-    /// <summary>One read keeps so many claims for each waiter, so the waiters' budget bounds that memory too.</summary>
+    /// <summary>One read caches this many claims per waiter, so the waiters' budget bounds that memory too.</summary>
     private const int KeptForEach = 8;
 
     private static readonly Comparer<Entry> _byAge = Comparer<Entry>.Create(static (left, right) =>
@@ -26,13 +27,13 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     private readonly Dictionary<ByteString, Line> _lines = [];
     private long _rowsRead;
 
-    /// <summary>How many rows the reads of ranges have gone through.</summary>
+    /// <summary>How many rows the range reads have scanned.</summary>
     public long RowsRead => Interlocked.Read(ref _rowsRead);
 
-    /// <summary>Begins a wait. This node must have applied the claim.</summary>
+    /// <summary>Registers a waiter. This node must have applied its claim.</summary>
     /// <param name="prefix">What the keys of all claims to the name begin with.</param>
     /// <param name="key">The waiter's claim.</param>
-    /// <param name="created">The revision that made it.</param>
+    /// <param name="created">The revision that created it.</param>
     public Place Join(ByteString prefix, ByteString key, long created)
     {
         lock (_gate)
@@ -77,7 +78,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                 (before, isComplete) = (older.Max, own.Created <= line.CompleteUpTo);
             }
 
-            // It is opened afterwards, so it has whatever the other waiters have seen.
+            // Open the view after reading the cache, so that it includes everything that other waiters have seen.
             using var view = read();
             if (!IsIn(view, own))
             {
@@ -109,7 +110,10 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         }
     }
 
-    /// <summary>Learns the claim right before a waiter's; or, if there is none, the next ones in their order.</summary>
+    /// <summary>
+    /// Reads the range, and caches the claim directly before the waiter's. If there is none, it caches the next claims
+    /// in order.
+    /// </summary>
     private async ValueTask ReadAsync(IRowReader view, Line line, Entry own, CancellationToken aborted)
     {
         var (upTo, most) = (view.Position.Revision, KeptForEach * line.Waiters);
@@ -130,7 +134,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             }
             else if (row.Created == own.Created && !row.Key.Span.SequenceEqual(own.Key.Span))
             {
-                // One transaction made both. The waiters behind must find this one by a read of their own.
+                // One transaction created both claims. Later waiters must find this one with a read of their own.
                 upTo = own.Created;
             }
 
@@ -156,16 +160,19 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
 
     private static Entry EntryOf(Row row) => new(row.Created, ByteString.CopyFrom(row.Key.Span));
 
-    /// <summary>Where a waiter stands.</summary>
+    /// <summary>A waiter's position in the queue.</summary>
     /// <param name="Before">The key of an older claim; null when there is none.</param>
-    /// <param name="IsThere">Whether its own claim is there still.</param>
-    /// <param name="Revision">The revision at which that is so.</param>
+    /// <param name="IsThere">Whether the waiter's own claim still exists.</param>
+    /// <param name="Revision">The revision at which this was true.</param>
     internal readonly record struct Standing(ByteString? Before, bool IsThere, long Revision);
 
-    /// <summary>One wait.</summary>
+    /// <summary>One waiter's registration. Disposing it leaves the queue.</summary>
     internal sealed class Place(ClaimQueues queues, Line line, Entry own) : IDisposable
     {
-        /// <summary>Finds where it stands. What this node lacks yet can only come behind.</summary>
+        /// <summary>
+        /// Finds the waiter's position. Claims that this node has not applied yet can only be newer, so they do not
+        /// matter.
+        /// </summary>
         public ValueTask<Standing> LookAsync(CancellationToken aborted) => queues.LookAsync(line, own, aborted);
 
         /// <inheritdoc/>
@@ -175,17 +182,17 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// <summary>A claim.</summary>
     internal sealed record Entry(long Created, ByteString Key);
 
-    /// <summary>The waiters for one name.</summary>
+    /// <summary>The state that the waiters for one name share.</summary>
     internal sealed class Line(ByteString prefix)
     {
         public ByteString Prefix => prefix;
 
         public int Waiters { get; set; }
 
-        /// <summary>Some of the claims. One stays here until a waiter finds that it has gone.</summary>
+        /// <summary>The cached claims. A claim stays here until a waiter finds that it is gone.</summary>
         public SortedSet<Entry> Known { get; } = new(_byAge);
 
-        /// <summary>All claims that were made up to this revision are known, or gone.</summary>
+        /// <summary>Every claim created up to this revision is either cached or gone.</summary>
         public long CompleteUpTo { get; set; }
     }
 }

@@ -13,15 +13,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Etcd.Elections;
 
 /// <summary>
-/// Claims to a name, in the rows of etcd's Go client, so that its locks and elections and these are the same: the key is the name, a
-/// slash and the lease in hexadecimal, and the row is on that lease. The oldest row holds the name.
+/// Implements the waiting behind etcd's locks and elections. A contender claims a name by writing a row on its lease,
+/// with the key <c>name/lease</c> (the lease in hexadecimal), and the oldest row holds the name. etcd's Go client
+/// writes the same rows, so its locks and elections work together with these.
 /// </summary>
-/// <param name="api">What the node consists of.</param>
+/// <param name="api">The node's services.</param>
 /// <param name="transactions">Writes rows.</param>
-/// <param name="leases">Makes leases for clients that bring none.</param>
+/// <param name="leases">Creates leases for clients that supply none.</param>
 internal sealed class Claims(NodeServices api, TransactionService transactions, LeaseService leases)
 {
-    /// <summary>The time to live of a lease that is made here, in seconds, as in etcd.</summary>
+    /// <summary>The TTL in seconds of a lease that is created for such a client, as in etcd.</summary>
     private const long OwnLease = 60;
 
     private static readonly TimeSpan _renewal = TimeSpan.FromSeconds(OwnLease / 3);
@@ -35,12 +36,15 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         return new WatchCreateRequest { Key = ByteString.CopyFrom(prefix), RangeEnd = ByteString.CopyFrom(KeyRange.Prefix(prefix).End.Span) };
     }
 
-    /// <summary>Claims a name, and waits until all older claims are gone. Whoever gives up leaves no claim behind.</summary>
+    /// <summary>
+    /// Claims a name, and waits until all older claims are gone. If the wait fails or is cancelled, the claim is
+    /// removed.
+    /// </summary>
     /// <param name="call">The request.</param>
     /// <param name="name">The name.</param>
     /// <param name="lease">The client's lease; 0 when it has none.</param>
-    /// <param name="value">What the row holds.</param>
-    /// <returns>The claim that holds the name now; or why it does not.</returns>
+    /// <param name="value">The row's value.</param>
+    /// <returns>The claim, which now holds the name; or the rejection.</returns>
     public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> HoldAsync(EtcdCall call, ByteString name, long lease, ByteString value)
     {
         call.Aborted.ThrowIfCancellationRequested();
@@ -83,8 +87,8 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     }
 
     /// <summary>
-    /// Does a transaction, whichever node leads. It goes on when the client leaves: a claim that was written unnoticed
-    /// would stay for as long as its lease.
+    /// Runs a transaction, whichever node leads. It continues if the client leaves, because a claim that was written
+    /// unnoticed would stay as long as its lease.
     /// </summary>
     public async ValueTask<(TxnResponse? Answer, EtcdStatus? Refusal)> TransactAsync(EtcdCall call, TxnRequest request)
     {
@@ -94,22 +98,24 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         return reply.Message is TxnResponse answer ? (answer, null) : (null, reply.Status);
     }
 
-    /// <summary>A transaction for whoever holds a claim still.</summary>
+    /// <summary>Builds a transaction that runs an operation only if the claim still exists.</summary>
     public static TxnRequest IfHeld(ByteString key, long created, RequestOp then) => new()
     {
         Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Create, Result = Compare.Types.CompareResult.Equal, CreateRevision = created } },
         Success = { then },
     };
 
-    /// <summary>A claim's row with another value.</summary>
+    /// <summary>Builds a put of a claim's row.</summary>
     public static RequestOp Put(ByteString key, long lease, ByteString value) =>
         new() { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value } };
 
-    /// <summary>A wait shows whether others have claims, so it needs the right to read all of them.</summary>
+    /// <summary>Waiting reveals whether others have claims, so it needs the right to read all of them.</summary>
     private static EtcdStatus? RefuseWait(EtcdCall call, ByteString name) =>
         call.RefuseRead(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']));
 
-    /// <summary>The caller's token may have ended, or lost its rights, while it waited.</summary>
+    /// <summary>
+    /// Checks the caller's token again, because it may have expired or lost its rights during the wait.
+    /// </summary>
     private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
     {
         if (!call.TryRenew(out var now))
@@ -137,7 +143,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
             return (new Claim(key, lease, answer.Header.Revision, answer.Header), null);
         }
 
-        // The lease has its claim already: a client that asks again keeps its place.
+        // This lease already has a claim. A client that retries keeps its position.
         var row = answer.Responses[0].ResponseRange.Kvs[0];
         if (row.Value != value)
         {
@@ -210,9 +216,9 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     }
 }
 
-/// <summary>A claim to a name.</summary>
-/// <param name="Key">Its row.</param>
-/// <param name="Lease">The lease that it ends with.</param>
-/// <param name="Created">The revision that made it: the order of claims.</param>
-/// <param name="Header">The header of the answer.</param>
+/// <summary>A contender's row for the name of a lock or an election.</summary>
+/// <param name="Key">The row's key.</param>
+/// <param name="Lease">The lease that the row is attached to.</param>
+/// <param name="Created">The revision that created the row, which orders the claims.</param>
+/// <param name="Header">The header of the response.</param>
 internal sealed record Claim(ByteString Key, long Lease, long Created, ResponseHeader Header);

@@ -7,9 +7,12 @@ using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd.Elections;
 
-/// <summary>etcd's service <c>Election</c>, whose elections are those of <c>etcdctl elect</c>: among a cluster's clients, not its nodes.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
+/// <summary>
+/// etcd's <c>Election</c> service, which is compatible with <c>etcdctl elect</c>. It elects a leader among clients, and
+/// has nothing to do with Raft's elections.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
 /// <param name="claims">The claims to an election's name: the oldest leads.</param>
 /// <param name="rows">Reads the leader's row.</param>
 internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, RangeService rows)
@@ -25,7 +28,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         });
     }
 
-    /// <summary>Tells a new value of the leader.</summary>
+    /// <summary>Sets a new value for the leader.</summary>
     public async ValueTask<Reply> ProclaimAsync(EtcdCall call, ProclaimRequest request)
     {
         if (request.Leader is not { } leader)
@@ -39,7 +42,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             : EtcdStatus.NotElected;
     }
 
-    /// <summary>Lets the next one lead.</summary>
+    /// <summary>Removes the leader's claim, so that the next candidate leads.</summary>
     public async ValueTask<Reply> ResignAsync(EtcdCall call, ResignRequest request)
     {
         if (request.Leader is not { } leader)
@@ -52,14 +55,14 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         return answer is null ? refusal! : Reply.Of(new ResignResponse { Header = answer.Header });
     }
 
-    /// <summary>Tells who leads.</summary>
+    /// <summary>Returns the current leader.</summary>
     public async ValueTask<Reply> LeaderAsync(EtcdCall call, LeaderRequest request)
     {
         var (answer, refusal) = await FindAsync(call, request);
         return answer is null ? refusal! : answer.Kv is null ? EtcdStatus.NobodyElected : Reply.Of(answer);
     }
 
-    /// <summary>Tells each new leader, and each new value of it, until the client leaves.</summary>
+    /// <summary>Streams each new leader, and each new value of it, until the client leaves.</summary>
     public async ValueTask<EtcdStatus> ObserveAsync(EtcdCall call, IEtcdStream stream)
     {
         var (request, fault) = await stream.ReadAsync(LeaderRequest.Parser, call.Aborted);
@@ -92,8 +95,12 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         }
     }
 
-    /// <summary>Tells who leads, once somebody does. Only the key outlives this: a value may be long.</summary>
-    /// <returns>The leader's key, or null when it must be looked for again; or what ends the stream.</returns>
+    /// <summary>
+    /// Sends the current leader, or waits until there is one. It returns only the key, because a value may be long.
+    /// </summary>
+    /// <returns>
+    /// The leader's key, or null if the caller must search again; or the status that ends the stream.
+    /// </returns>
     private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> TellLeaderAsync(
         EtcdCall call, IEtcdStream stream, LeaderRequest request, ResponseMeter budget)
     {
@@ -121,8 +128,10 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await TellAsync(call, stream, row, row.ModRevision));
     }
 
-    /// <summary>Tells an observer who leads, unless its token was revoked meanwhile, or is for less.</summary>
-    /// <returns>What ends the stream; null when nothing does.</returns>
+    /// <summary>
+    /// Sends the leader's row to an observer, unless the observer's token was revoked or may no longer read it.
+    /// </summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> TellAsync(EtcdCall call, IEtcdStream stream, KeyValue row, long revision)
     {
         if (!call.TryRenew(out var now))
@@ -140,8 +149,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         return null;
     }
 
-    /// <summary>Tells new values of a leader until it leads no more.</summary>
-    /// <returns>What ends the stream; null when nothing does.</returns>
+    /// <summary>Sends a leader's new values until its claim is deleted.</summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> FollowAsync(
         EtcdCall call, IEtcdStream stream, ByteString key, long revision, ResponseMeter budget)
     {
@@ -161,14 +170,14 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
                 }
             }
 
-            // Their room goes back with the next wait.
+            // The next wait releases their memory budget, so drop the events now.
             events.Clear();
         }
 
         return null;
     }
 
-    /// <summary>Finds the oldest claim; an answer without a row when there is none.</summary>
+    /// <summary>Finds the oldest claim; a response without a row when there is none.</summary>
     private async ValueTask<(LeaderResponse? Answer, EtcdStatus? Refusal)> FindAsync(EtcdCall call, LeaderRequest request)
     {
         var keys = Claims.KeysOf(request.Name);

@@ -4,7 +4,10 @@ using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd.Elections;
 
-/// <summary>etcd's service <c>Lock</c>, whose locks are those of <c>etcdctl lock</c>, and others than those of the HTTP API.</summary>
+/// <summary>
+/// etcd's <c>Lock</c> service, which is compatible with <c>etcdctl lock</c>. Its locks are separate from those of the
+/// HTTP API.
+/// </summary>
 /// <param name="claims">The claims to a lock's name: the oldest holds it.</param>
 /// <param name="rows">Removes a claim.</param>
 internal sealed class LockService(Claims claims, KeyValueService rows)
@@ -16,7 +19,7 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
         return claim is null ? refusal! : Reply.Of(new LockResponse { Header = claim.Header, Key = claim.Key });
     }
 
-    /// <summary>Gives a lock back.</summary>
+    /// <summary>Releases a lock.</summary>
     public async ValueTask<Reply> UnlockAsync(EtcdCall call, UnlockRequest request)
     {
         var delete = new DeleteRangeRequest { Key = request.Key };

@@ -9,17 +9,20 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Etcd.Leases;
 
-/// <summary>etcd's service <c>Lease</c>. The leader alone knows how long a lease has left.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
-/// <param name="proposals">Proposes what changes something.</param>
-/// <param name="reads">Gives the views.</param>
+/// <summary>
+/// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so renewals and TTL queries go to
+/// it.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="proposals">Proposes the writes.</param>
+/// <param name="reads">Provides views of the rows.</param>
 internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
 {
-    /// <summary>The method that makes a lease, for the leader.</summary>
+    /// <summary>The method for forwarding a grant to the leader.</summary>
     public static readonly LeaderMethod Grant = new("Lease/LeaseGrant", LeaseGrantResponse.Parser);
 
-    /// <summary>The method that ends a lease, for the leader.</summary>
+    /// <summary>The method for forwarding a revocation to the leader.</summary>
     public static readonly LeaderMethod Revoke = new("Lease/LeaseRevoke", LeaseRevokeResponse.Parser);
 
     private static readonly LeaderMethod _keepAlive = new(
@@ -27,7 +30,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     private static readonly LeaderMethod _look = new(
         "Lease/LeaseTimeToLive", LeaseTimeToLiveResponse.Parser, IsRepeatable: true);
 
-    /// <summary>Makes a lease.</summary>
+    /// <summary>Creates a lease.</summary>
     public async ValueTask<Reply> GrantAsync(EtcdCall call, LeaseGrantRequest request)
     {
         if (request.ID < 0)
@@ -55,7 +58,8 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
         if (refusal == EtcdStatus.NotCapable)
         {
-            // Members of an earlier version know leases with ids of their own, for everybody and a few rows.
+            // Members of an earlier version support only leases with an assigned id, no access restrictions and few
+            // rows.
             if (request.ID > 0)
             {
                 return EtcdStatus.Unsupported("raftcluster: a lease's ID can be chosen when all members run this version: 'raftctl status' shows them");
@@ -83,7 +87,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         var (outcome, refusal) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
         if (isLarge && refusal == EtcdStatus.NotCapable)
         {
-            // A leader of 0.1.0 takes proposals, but none of etcd's calls.
+            // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
             (outcome, refusal) = await proposals.ProposeAsync(end, call);
         }
 
@@ -98,7 +102,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         var (period, leaderless) = (TimeSpan.FromMilliseconds(500), TimeSpan.Zero);
 
-        // A client that needs a leader must learn in time that it has to go to another node, also while it sends nothing.
+        // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
         await using var clock = call.NeedsLeader ? api.Time.CreateTimer(Look, null, period, period) : null;
         try
         {
@@ -177,10 +181,10 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         return call.Budget.Spend(answer.CalculateSize()) ?? Reply.Of(answer);
     }
 
-    /// <summary>Tells what is left of a lease.</summary>
+    /// <summary>Returns a lease's remaining TTL, and its keys if they are requested.</summary>
     public async ValueTask<Reply> LookAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
-        // As in etcd, the times alone are no secret.
+        // As in etcd, only the keys need an access check.
         if (request.Keys && await RefuseAsync(call, LeaseUse.Read, request.ID) is { } denied)
         {
             return denied;
@@ -198,8 +202,9 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     }
 
     /// <summary>
-    /// etcd's clients know no histories, and renew their ids in whatever cluster answers at the old address. So the
-    /// ids are random: above every revision, and below 2^53, since the HTTP API shows them as numbers.
+    /// Generates a random lease id. etcd's clients know no epochs, and renew their ids in whichever cluster is at the
+    /// old address, so ids must not repeat. They are above every revision, and below 2^53 because the HTTP API returns
+    /// them as JSON numbers.
     /// </summary>
     private static long DrawId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
 
@@ -218,7 +223,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             return EtcdRefusals.Of(call, call.Result);
         }
 
-        // A client takes 0 for the end of the lease.
+        // A TTL of 0 tells the client that the lease has ended.
         var ttl = call.Result is Result.LeaseKept kept ? Seconds(kept.Ttl) : 0;
         return Reply.Of(new LeaseKeepAliveResponse { Header = Header(), ID = id, TTL = ttl });
     }
@@ -245,11 +250,12 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     private static long Seconds(TimeSpan term) => (long)Math.Ceiling(term.TotalSeconds);
 
     /// <summary>
-    /// Why the caller may not touch a lease: with others' rows on it, it would keep or remove what is not its own.
+    /// Why the caller may not use a lease; null if it may. If the lease has other callers' rows, it would keep alive or
+    /// remove rows that are not its own.
     /// </summary>
     private async ValueTask<EtcdStatus?> RefuseAsync(EtcdCall call, LeaseUse use, long id)
     {
-        // Whose it is, a node that is behind can't tell.
+        // A lagging node can't tell whose lease it is, so catch up first.
         var late = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
         return late ?? EtcdRefusals.OfAny(
             use == LeaseUse.End ? RequestAccess.OfLeaseEnd(call, id) : RequestAccess.OfLeaseUse(call, use, id));

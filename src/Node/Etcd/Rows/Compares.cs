@@ -7,18 +7,22 @@ using Target = RaftCluster.Node.Etcd.Messages.Compare.Types.CompareTarget;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>etcd's comparisons: as conditions of a log entry, or decided here for a transaction that writes nothing.</summary>
+/// <summary>
+/// Handles the comparisons of etcd's transactions: it translates them into conditions of a log entry, or evaluates them
+/// locally for a read-only transaction.
+/// </summary>
 internal static class Compares
 {
-    /// <summary>The conditions that hold where the comparison does.</summary>
+    /// <summary>The conditions that together are equivalent to a comparison.</summary>
     public static IEnumerable<Condition> Conditions(Compare compare)
     {
-        // Typed: a bare null would become an empty end, which is no bound.
+        // The cast is needed: a bare null would convert to an empty end, which means no bound.
         var end = compare.RangeEnd.IsEmpty ? (ReadOnlyMemory<byte>?)null : KeyRanges.EndOf(compare.RangeEnd);
         var comparison = ComparisonOf(compare.Result);
         if (end is { IsEmpty: false } bound && compare.Key.Span.SequenceCompareTo(bound.Span) >= 0)
         {
-            // No row is in it, not even the one of its first key.
+            // The range is empty, and excludes even its first key. If the comparison fails for a missing row, emit two
+            // contradictory conditions.
             if (!Holds(compare, null))
             {
                 yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 0);
@@ -37,14 +41,14 @@ internal static class Compares
         yield return Condition.OnValue(TableNames.KeyValue, compare.Key.Memory, comparison, compare.Value.Memory) with { End = end };
         if (compare.Result == Result.NotEqual)
         {
-            // For etcd a row that is not there has no value, not another one.
+            // In etcd, "value is not equal" is false for a missing row.
             yield return Condition.OnNumber(
                 TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 1) with
             { End = end };
         }
     }
 
-    /// <summary>Whether a comparison holds in a read view. It takes turns with other long reads.</summary>
+    /// <summary>Whether a comparison holds in a read view. It yields to other long reads.</summary>
     public static async ValueTask<bool> HoldsAsync(
         IRowReader rows, Compare compare, Pace pace, CancellationToken aborted)
     {

@@ -5,22 +5,25 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Etcd.Rows;
 
 /// <summary>
-/// The reads of a writing transaction that are too large for its log entry. The entry then only writes, and the node
-/// that answers reads each of them from the history: at the revision before the transaction, or at its own.
+/// Plans the reads of a writing transaction when their results are too large for its log entry. The entry then only
+/// writes, and the responding node serves each read from history: at the revision before the transaction, or at the
+/// transaction's own.
 /// </summary>
 internal sealed class HistoryReads
 {
     private readonly HashSet<RequestOp> _after = new(ReferenceEqualityComparer.Instance);
 
-    /// <summary>Decides for each read where its rows are.</summary>
-    /// <returns>Null when one needs rows that no revision has: it stands between two writes of its keys.</returns>
+    /// <summary>Chooses the revision for each read.</summary>
+    /// <returns>
+    /// Null if a read lies between two writes of its keys, so that no revision has the rows it must see.
+    /// </returns>
     public static HistoryReads? Of(TxnRequest request)
     {
         var reads = new HistoryReads();
         return reads.Add(request, [], []) ? reads : null;
     }
 
-    /// <summary>The rows that an operation shows, as a range; null when it shows none.</summary>
+    /// <summary>The rows that an operation returns, as a range; null if it returns none.</summary>
     public static RangeRequest? RangeOf(RequestOp operation) => operation switch
     {
         { RequestPut: { PrevKv: true } put } => new RangeRequest { Key = put.Key },
@@ -29,7 +32,7 @@ internal sealed class HistoryReads
         _ => operation.RequestRange,
     };
 
-    /// <summary>Whether an operation shows rows as the transaction left them, and not as it found them.</summary>
+    /// <summary>Whether an operation must see the rows after the transaction, rather than before it.</summary>
     public bool IsAfter(RequestOp operation) => _after.Contains(operation);
 
     private static IEnumerable<KeyRange> WritesOf(RequestOp operation) => operation switch

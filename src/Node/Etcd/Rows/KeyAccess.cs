@@ -7,7 +7,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>Tells <see cref="RequestAccess"/> which keys and leases a request touches.</summary>
+/// <summary>
+/// Checks access for etcd's writes and transactions, by passing the keys and leases that they touch to
+/// <see cref="RequestAccess"/>.
+/// </summary>
 internal static class KeyAccess
 {
     /// <summary>Why the caller may not put this key; null when it may.</summary>

@@ -3,20 +3,23 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>Which keys a request means by <c>key</c> and <c>range_end</c>.</summary>
+/// <summary>Converts etcd's <c>key</c> and <c>range_end</c> into key ranges.</summary>
 internal static class KeyRanges
 {
-    /// <summary>The keys: one without an end, all from <paramref name="key"/> on for an end of one zero byte.</summary>
+    /// <summary>
+    /// The range: a single key if <paramref name="end"/> is empty, and all keys from <paramref name="key"/> on if it is
+    /// one zero byte.
+    /// </summary>
     public static KeyRange Of(ByteString key, ByteString end) =>
         end.IsEmpty ? One(key) : new KeyRange(key.Memory, EndOf(end));
 
-    /// <summary>The first key that is not meant; empty for no bound.</summary>
+    /// <summary>The exclusive end of the range; empty for no bound.</summary>
     public static ReadOnlyMemory<byte> EndOf(ByteString end) => IsOpen(end) ? default : end.Memory;
 
-    /// <summary>Whether an end is no bound.</summary>
+    /// <summary>Whether an end means no upper bound.</summary>
     public static bool IsOpen(ByteString end) => end.Length == 1 && end[0] == 0;
 
-    /// <summary>One key.</summary>
+    /// <summary>The range of a single key.</summary>
     public static KeyRange One(ByteString key) => new(key.Memory, (byte[])[.. key.Span, 0]);
 
     /// <summary>Whether two ranges have a key in common.</summary>

@@ -6,22 +6,25 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>The single writes of etcd's service <c>KV</c>, whose keys are the rows of the table <c>kv</c>.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
-/// <param name="proposals">Proposes what changes something.</param>
-/// <param name="reads">Gives the views.</param>
-/// <param name="transactions">Does writes whose previous values are too large for a log entry.</param>
+/// <summary>
+/// The methods <c>Put</c>, <c>DeleteRange</c> and <c>Compact</c> of etcd's <c>KV</c> service. etcd's keys are the rows
+/// of the table <c>kv</c>.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="proposals">Proposes the writes.</param>
+/// <param name="reads">Provides views of the rows.</param>
+/// <param name="transactions">Runs the writes whose previous values are too large for a log entry.</param>
 internal sealed class KeyValueService(
     NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads, TransactionService transactions)
 {
-    /// <summary>The method that removes keys, for the leader.</summary>
+    /// <summary>The method for forwarding a delete to the leader.</summary>
     public static readonly LeaderMethod Delete = new("KV/DeleteRange", DeleteRangeResponse.Parser);
 
     /// <summary>Writes a key.</summary>
     public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
     {
-        // Whose a lease is, a node that is behind can't tell.
+        // A lagging node can't tell whose lease it is, so catch up before the access check.
         var fault = TransactionCheck.Check(request, api.Options)
             ?? (request.Lease != 0 && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null)
             ?? KeyAccess.Refuse(call, request);
@@ -40,7 +43,7 @@ internal sealed class KeyValueService(
         var operation = new RequestOp { RequestPut = request };
         var transaction = PlanOf(operation);
 
-        // One row is never too much work, but a long one that is kept or returned must take a turn.
+        // One row never exceeds the work limit, but a long one that is kept or returned must wait for a permit.
         _ = await WorkForWrites.CheckAsync(call, [transaction], call.Deadline);
         var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
@@ -50,7 +53,7 @@ internal sealed class KeyValueService(
 
         if (refusal == EtcdStatus.KeyNotFound && request.Lease != 0)
         {
-            // Of the two, etcd looks for the lease first.
+            // If both the key and the lease are missing, etcd reports the lease.
             using var rows = reads.Read();
             return TransactionPath.HasLease(rows, request.Lease) ? refusal : EtcdStatus.LeaseNotFound;
         }
@@ -91,7 +94,7 @@ internal sealed class KeyValueService(
         return isRange ? await RemoveLargeAsync(call, operation) : await WriteLargeAsync(call, operation, refusal);
     }
 
-    /// <summary>Drops history.</summary>
+    /// <summary>Compacts history.</summary>
     public async ValueTask<Reply> CompactAsync(EtcdCall call, CompactionRequest request)
     {
         if (await reads.ConfirmAsync(call) is { } late)
@@ -113,7 +116,7 @@ internal sealed class KeyValueService(
                 return EtcdStatus.FutureRevision;
             }
 
-            // Kubernetes compacts every five minutes, and must hear success while a subscription holds history.
+            // Kubernetes compacts every five minutes, and must get a success even while a subscription holds history.
             floor = HistoryCompaction.Hold(api, rows, request.Revision).Floor;
         }
 
@@ -122,7 +125,9 @@ internal sealed class KeyValueService(
         return outcome is null ? refusal! : Reply.Of(new CompactionResponse { Header = headers.At(outcome.Revision) });
     }
 
-    /// <summary>What else a put is refused with when members of an earlier version would end at its key.</summary>
+    /// <summary>
+    /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
+    /// </summary>
     private static EtcdStatus Explain(EtcdStatus refusal, int key) => refusal == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
         ? EtcdStatus.Unsupported($"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
         : refusal;
@@ -148,7 +153,7 @@ internal sealed class KeyValueService(
             return status;
         }
 
-        // A leader of 0.1.0 takes proposals, but none of etcd's calls.
+        // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
         var (outcome, refusal) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)), call);
         return outcome is Outcome.Deleted deleted

@@ -7,13 +7,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>The rows that a range request asks for: filtered, sorted and cut as etcd does.</summary>
+/// <summary>Builds the response to a range request: it filters, sorts and limits the rows as etcd does.</summary>
 internal static class RangeAnswer
 {
     private static readonly Comparer<ReadOnlyMemory<byte>> _bytes =
         Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
 
-    /// <summary>What is wrong with a request; null when nothing is.</summary>
+    /// <summary>Validates a request; null if it is valid.</summary>
     public static EtcdStatus? Check(RangeRequest request) =>
         request.Key.IsEmpty ? EtcdStatus.EmptyKey
         : Enum.IsDefined(request.SortOrder) && Enum.IsDefined(request.SortTarget) ? null
@@ -29,7 +29,7 @@ internal static class RangeAnswer
     public static long RevisionOf(IRowReader rows, RangeRequest request) =>
         request.Revision > 0 ? request.Revision : rows.Position.Revision;
 
-    /// <summary>Reads the key of a request that has no end.</summary>
+    /// <summary>Reads the single key of a request without <c>range_end</c>.</summary>
     public static void ReadOne(RangeResponse answer, IRowReader rows, RangeRequest request)
     {
         if (rows.Get(TableNames.KeyValue, request.Key.Span, RevisionOf(rows, request)) is not { } row)
@@ -44,8 +44,10 @@ internal static class RangeAnswer
         }
     }
 
-    /// <summary>Reads a whole answer, in turns with other long reads: agreement runs where requests come.</summary>
-    /// <returns>Why the call's budget has no memory for it; null when it has.</returns>
+    /// <summary>
+    /// Reads a complete response. It yields regularly, because consensus runs on the same threads as requests.
+    /// </summary>
+    /// <returns>The rejection if the call's budget has no memory for it; otherwise null.</returns>
     public static async ValueTask<EtcdStatus?> ReadAsync(
         RangeResponse answer, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
     {
@@ -70,7 +72,8 @@ internal static class RangeAnswer
     }
 
     /// <summary>
-    /// Sorts the rows without their values, unless they are sorted by those, and then reads the values that are shown.
+    /// Sorts the rows without their values, unless the value is the sort key, and then reads the values of the rows
+    /// that are returned.
     /// </summary>
     private static async ValueTask<EtcdStatus?> ReadSortedAsync(
         RangeResponse answer, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
@@ -117,10 +120,12 @@ internal static class RangeAnswer
         return null;
     }
 
-    /// <summary>Answers with rows that were read already, all of the range or as many as it takes, in the order of their keys.</summary>
+    /// <summary>
+    /// Builds a response from rows that were already read in key order: the whole range, or as many as the limit needs.
+    /// </summary>
     /// <param name="request">The request.</param>
-    /// <param name="rows">The rows; descending when that is how they are asked for.</param>
-    /// <param name="count">How many the range has; null when that is how many there are.</param>
+    /// <param name="rows">The rows, in descending order if the request asks for that.</param>
+    /// <param name="count">The number of rows in the range; null if <paramref name="rows"/> has all of them.</param>
     public static RangeResponse Of(RangeRequest request, IReadOnlyList<Row> rows, long? count)
     {
         var answer = new RangeResponse { Count = count ?? rows.Count };
@@ -144,20 +149,23 @@ internal static class RangeAnswer
         return answer;
     }
 
-    /// <summary>Whether the rows come as they are stored, so that no more of them need be read than are shown.</summary>
+    /// <summary>
+    /// Whether the request sorts by key and has no filter, so that only the returned rows need to be read.
+    /// </summary>
     public static bool IsByKey(RangeRequest request) =>
         (request.SortTarget == RangeRequest.Types.SortTarget.Key)
         && request is { MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 };
 
-    /// <summary>Whether the answer needs no sorting, though it may leave rows out.</summary>
+    /// <summary>Whether the response needs no sorting, though it may filter rows.</summary>
     public static bool IsInKeyOrder(RangeRequest request) =>
         request.CountOnly || request.SortTarget == RangeRequest.Types.SortTarget.Key;
 
-    /// <summary>Whether the last comes first.</summary>
+    /// <summary>Whether the sort order is descending.</summary>
     public static bool IsDescending(RangeRequest request) => request.SortOrder == RangeRequest.Types.SortOrder.Descend;
 
     /// <summary>
-    /// A row as etcd shows it. A key that is shown alone is copied, because it shares its buffer with the value.
+    /// Converts a row to etcd's message. A key without its value is copied, because it shares its buffer with the
+    /// value.
     /// </summary>
     public static KeyValue Show(Row row, bool keysOnly = false) => new()
     {
@@ -169,7 +177,7 @@ internal static class RangeAnswer
         Lease = row.Lease,
     };
 
-    /// <summary>Whether a row passes the request's filters of revisions.</summary>
+    /// <summary>Whether a row passes the request's revision filters.</summary>
     public static bool IsWanted(RangeRequest request, Row row) =>
         row.Revision >= request.MinModRevision
         && (request.MaxModRevision == 0 || row.Revision <= request.MaxModRevision)

@@ -6,13 +6,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>Reads a range that is sorted by key, a part at a time. The last part has the count.</summary>
+/// <summary>
+/// Reads a range in key order, one chunk at a time, so that a long response need not be in memory at once. The last
+/// chunk has the count.
+/// </summary>
 internal sealed class RangeParts : IDisposable
 {
-    /// <summary>About how long a part is when the answer goes out while it is read.</summary>
+    /// <summary>The approximate size of a chunk when the response is sent while it is read.</summary>
     public const int PartBytes = 512 << 10;
 
-    /// <summary>How many rows are counted before the clock is looked at.</summary>
+    /// <summary>How many rows are counted between checks of the clock.</summary>
     private const int CountedAtOnce = 1000;
 
     private readonly IRowReader _rows;
@@ -32,15 +35,15 @@ internal sealed class RangeParts : IDisposable
         _walk = rows.Range(TableNames.KeyValue, _keys, _revision, RangeAnswer.IsDescending(request)).GetEnumerator();
     }
 
-    /// <summary>Whether the last part was read.</summary>
+    /// <summary>Whether the last chunk was read.</summary>
     public bool IsDone { get; private set; }
 
-    /// <summary>Reads the next part, in turns with other long reads.</summary>
-    /// <param name="part">Takes the rows.</param>
-    /// <param name="most">With so many bytes the part is full.</param>
+    /// <summary>Reads the next chunk, yielding to other long reads.</summary>
+    /// <param name="part">Receives the rows.</param>
+    /// <param name="most">The size in bytes at which the chunk is full.</param>
     /// <param name="call">The request, whose budget counts the rows.</param>
-    /// <param name="pace">How long the read has held its thread.</param>
-    /// <returns>Why a row got no memory, after which nothing more can be read; null when all did.</returns>
+    /// <param name="pace">Tracks how long the read has held its thread.</param>
+    /// <returns>The rejection if a row got no memory, after which nothing more can be read; otherwise null.</returns>
     public async ValueTask<EtcdStatus?> ReadAsync(RangeResponse part, long most, EtcdCall call, Pace pace)
     {
         var bytes = 0L;
@@ -58,7 +61,7 @@ internal sealed class RangeParts : IDisposable
                 var row = RangeAnswer.Show(_walk.Current, _request.KeysOnly);
                 if (call.Budget.Spend(ResponseMeter.SizeOf(row)) is { } refusal)
                 {
-                    // The refused row is counted nowhere, so it must not stay while the call waits for a thread.
+                    // No budget covers the rejected row, so drop it before the call waits for a thread.
                     _walk.Dispose();
                     _walk = Enumerable.Empty<Row>().GetEnumerator();
                     return refusal;

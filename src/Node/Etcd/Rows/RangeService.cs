@@ -6,11 +6,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Etcd.Rows;
 
 /// <summary>etcd's methods <c>Range</c> and <c>RangeStream</c>.</summary>
-/// <param name="headers">Makes the answers' headers.</param>
-/// <param name="reads">Gives the views.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="reads">Provides views of the rows.</param>
 internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 {
-    /// <summary>A longer answer is read twice, for its length and to be sent, and never held whole.</summary>
+    /// <summary>
+    /// The maximum size of a response that is buffered. A longer one is read twice: once to measure it, and once to
+    /// send it.
+    /// </summary>
     private const int MostHeld = 64 << 20;
 
     private static readonly EtcdStatus _beyondGrpc = new(
@@ -74,7 +77,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             });
     }
 
-    /// <summary>Refuses a read of many rows, while those before it hold too many.</summary>
+    /// <summary>Rejects a read of many rows while the waiting reads have used up their memory budget.</summary>
     public static EtcdStatus? RefuseMany(EtcdCall call) =>
         call.Node.LongReads.Waiting.IsFull ? EtcdStatus.TooManyRequests : null;
 
@@ -111,7 +114,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     private static async ValueTask<EtcdStatus> SendLongAsync(
         EtcdCall call, IRowReader rows, RangeRequest request, ResponseHeader header)
     {
-        // This pass also takes the room for the largest part, so the second one can't be refused in its middle.
+        // This pass also reserves memory for the largest chunk, so that the second pass can't be rejected halfway.
         var length = 0L;
         var measured = await ForEachPartAsync(
             call, rows, request, header, part => new((length += part.CalculateSize()) <= int.MaxValue));
@@ -124,7 +127,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         return await ForEachPartAsync(call, rows, request, header, output.WriteAsync);
     }
 
-    /// <summary>Reads a range in parts, as long as <paramref name="take"/> says true.</summary>
+    /// <summary>Reads a range in chunks, for as long as <paramref name="take"/> returns true.</summary>
     private static async ValueTask<EtcdStatus> ForEachPartAsync(
         EtcdCall call, IRowReader rows, RangeRequest request, ResponseHeader header,
         Func<RangeResponse, ValueTask<bool>> take)
@@ -136,7 +139,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             call.Budget.Restart();
             var refusal = await parts.ReadAsync(part, RangeParts.PartBytes, call, pace);
 
-            // However quickly the client takes the parts, agreement gets this thread in between.
+            // Yield, so that consensus gets this thread between chunks however fast the client reads.
             await Task.Yield();
             call.Aborted.ThrowIfCancellationRequested();
             part.Header = parts.IsDone ? header : null;

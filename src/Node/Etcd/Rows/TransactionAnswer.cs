@@ -4,12 +4,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>Rows that an answer still lacks.</summary>
+/// <summary>A read that must still be served from history to complete a response.</summary>
 /// <param name="Range">Which rows, at which revision.</param>
-/// <param name="Fill">Puts them into the answer.</param>
+/// <param name="Fill">Puts them into the response.</param>
 internal readonly record struct OpenRead(RangeRequest Range, Action<RangeResponse> Fill);
 
-/// <summary>Makes etcd's answers of what a transaction did. Each operation has the revision as it was when its turn came.</summary>
+/// <summary>
+/// Builds etcd's responses from the results of a transaction. Each operation's header has the revision at that point:
+/// the old one before the first change, and the new one from then on.
+/// </summary>
 internal sealed class TransactionAnswer
 {
     private readonly HistoryReads? _later;
@@ -18,17 +21,17 @@ internal sealed class TransactionAnswer
     private long _revision;
 
     /// <param name="outcome">What the transaction did.</param>
-    /// <param name="later">Where its reads are, if its entry had none.</param>
+    /// <param name="later">The plan for reading from history, if the log entry had no reads.</param>
     public TransactionAnswer(Outcome.Transacted outcome, HistoryReads? later)
     {
         (_later, _after) = (later, outcome.Revision);
         _revision = _before = outcome.Results.Any(HasChanged) ? _after - 1 : _after;
     }
 
-    /// <summary>What is still to be read from the history; null for nothing.</summary>
+    /// <summary>The reads that must still be served from history; null if there are none.</summary>
     public List<OpenRead>? Open { get; private set; }
 
-    /// <summary>The answers of a branch.</summary>
+    /// <summary>The responses of a branch.</summary>
     /// <param name="plan">The branch.</param>
     /// <param name="results">What its operations did.</param>
     public List<ResponseOp> Show(TransactionPlan plan, ImmutableArray<OperationResult> results)
@@ -50,14 +53,14 @@ internal sealed class TransactionAnswer
         return answers;
     }
 
-    /// <summary>What a single put is answered with.</summary>
+    /// <summary>The response to a single put.</summary>
     public static PutResponse Show(PutRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header) => new()
     {
         Header = header,
         PrevKv = request.PrevKv && results[0] is OperationResult.Got { Row: { } before } ? RangeAnswer.Show(before) : null,
     };
 
-    /// <summary>What a single delete is answered with.</summary>
+    /// <summary>The response to a single delete.</summary>
     public static DeleteRangeResponse Show(DeleteRangeRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header)
     {
         var answer = new DeleteRangeResponse

@@ -7,16 +7,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>What etcd refuses before anything is proposed.</summary>
+/// <summary>Validates transactions, puts and deletes by etcd's rules, before anything is proposed.</summary>
 internal static class TransactionCheck
 {
-    /// <summary>What is wrong with a transaction; null when nothing is.</summary>
+    /// <summary>Validates a transaction; null if it is valid.</summary>
     public static EtcdStatus? Check(TxnRequest request, NodeOptions options) =>
         Check(request, options.EtcdMaxOperations, options)
         ?? (CountOf(request) > EtcdLimits.MostNestedOperations ? EtcdStatus.TooManyOperations : null)
         ?? (Touched.Of(request.Success) is null || Touched.Of(request.Failure) is null ? EtcdStatus.DuplicateKey : null);
 
-    /// <summary>What is wrong with a put; null when nothing is.</summary>
+    /// <summary>Validates a put; null if it is valid.</summary>
     public static EtcdStatus? Check(PutRequest request, NodeOptions options) =>
         request.Key.IsEmpty ? EtcdStatus.EmptyKey
         : IsLong(request.Key) || IsLong(request.Value, options) ? EtcdStatus.RequestTooLarge
@@ -25,15 +25,18 @@ internal static class TransactionCheck
         : request.Lease < 0 ? EtcdStatus.LeaseNotFound
         : null;
 
-    /// <summary>What is wrong with a delete; null when nothing is.</summary>
+    /// <summary>Validates a delete; null if it is valid.</summary>
     public static EtcdStatus? Check(DeleteRangeRequest request) =>
         request.Key.IsEmpty ? EtcdStatus.EmptyKey : CheckLength(request.Key, request.RangeEnd);
 
-    /// <summary>A request may be longer than any key of a log entry.</summary>
+    /// <summary>
+    /// Whether a key is too long for a log entry. The limit on requests alone does not ensure that it fits.
+    /// </summary>
     private static bool IsLong(ByteString key) => key.Length > FieldLimits.LongestKey;
 
     /// <summary>
-    /// The default is below etcd's limit, which programs count on. So only a limit that somebody chose holds.
+    /// Whether a value is too long. The default limit is below etcd's, which programs rely on, so only a limit other
+    /// than the default applies.
     /// </summary>
     private static bool IsLong(ByteString value, NodeOptions options) =>
         value.Length > options.MaxValue && options.MaxValue != NodeOptions.UsualMaxValue;
@@ -68,15 +71,16 @@ internal static class TransactionCheck
     };
 
     /// <summary>
-    /// The keys that operations write. No key may be put twice, or put and deleted; it may be deleted twice. Programs rely on what etcd
-    /// lets pass: a delete of all keys from one on, and a delete behind a nested transaction that puts.
+    /// The keys that a branch writes. No key may be put twice, or both put and deleted, but it may be deleted twice.
+    /// Two exceptions that etcd allows, and programs rely on, are allowed too: a delete with no upper bound, and a
+    /// delete after a nested transaction that puts.
     /// </summary>
     private sealed class Touched
     {
         private readonly HashSet<ByteString> _puts = [];
         private readonly List<KeyRange> _deletes = [];
 
-        /// <summary>The keys of a branch; null when one is touched in a way that is refused.</summary>
+        /// <summary>The keys of a branch; null if it writes one of them twice in a forbidden way.</summary>
         public static Touched? Of(RepeatedField<RequestOp> operations)
         {
             var all = new Touched();
@@ -85,7 +89,7 @@ internal static class TransactionCheck
                 .Select(static delete => KeyRanges.Of(delete.Key, delete.RangeEnd)));
             foreach (var inner in operations.Select(static operation => operation.RequestTxn).Where(static inner => inner is not null))
             {
-                // One branch alone will be done, so the two may have keys in common.
+                // Only one of the two branches runs, so they may have keys in common.
                 if (Of(inner.Success) is not { } then
                     || Of(inner.Failure) is not { } otherwise
                     || then._puts.Any(all.Has)

@@ -8,8 +8,8 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.Node.Etcd.Rows;
 
 /// <summary>
-/// The operations that a transaction comes to as its comparisons decide now. etcd looks at all puts among them before it looks at
-/// ranges, and at nothing that is not done.
+/// The operations that a transaction would run, given how its comparisons evaluate on the current rows. Like etcd, it
+/// validates all puts among them before the ranges, and ignores branches that are not taken.
 /// </summary>
 internal sealed class TransactionPath
 {
@@ -20,10 +20,10 @@ internal sealed class TransactionPath
     {
     }
 
-    /// <summary>The operations that would be done, with those of nested transactions in their place.</summary>
+    /// <summary>The operations that would run, with nested transactions flattened.</summary>
     public IReadOnlyList<RequestOp> Operations => _operations;
 
-    /// <summary>Decides each comparison on the way once, in turns with other long reads.</summary>
+    /// <summary>Evaluates each comparison on the path once, yielding to other long reads.</summary>
     public static async ValueTask<TransactionPath> FindAsync(
         IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
     {
@@ -32,7 +32,7 @@ internal sealed class TransactionPath
         return path;
     }
 
-    /// <summary>Whether the comparisons of a transaction on the way hold.</summary>
+    /// <summary>Whether the comparisons of a transaction on the path hold.</summary>
     public bool HasSucceeded(TxnRequest request) => _succeeded[request];
 
     /// <summary>Why a transaction can't be done; null when it can.</summary>
@@ -41,11 +41,14 @@ internal sealed class TransactionPath
             .Concat(_operations.Select(operation => operation.RequestRange is { } range ? Check(rows, range) : null))
             .FirstOrDefault(static fault => fault is not null);
 
-    /// <summary>Whether there is a lease; 0 stands for none, which is always there.</summary>
+    /// <summary>Whether a lease exists. 0 means no lease, and always passes.</summary>
     public static bool HasLease(IRowReader rows, long lease) =>
         lease == 0 || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is not null;
 
-    /// <summary>For a range alone, a negative revision is the newest one; here it is before all that is kept.</summary>
+    /// <summary>
+    /// In a standalone range request a negative revision means the newest. In a transaction it counts as older than all
+    /// retained history.
+    /// </summary>
     private static EtcdStatus? Check(IRowReader rows, RangeRequest range) =>
         range.Revision < 0 && rows.OldestRevision > 0 ? EtcdStatus.Compacted : RangeAnswer.CheckRevision(rows, range.Revision);
 
@@ -54,7 +57,7 @@ internal sealed class TransactionPath
         : HasLease(rows, put.Lease) ? null
         : EtcdStatus.LeaseNotFound;
 
-    /// <summary>The operations of all branches, with those of nested transactions in their place.</summary>
+    /// <summary>The operations of all branches, with nested transactions flattened.</summary>
     public static IEnumerable<RequestOp> All(TxnRequest request) => request.Success.Concat(request.Failure)
         .SelectMany(static operation => operation.RequestTxn is { } inner ? All(inner) : [operation]);
 

@@ -6,16 +6,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>A request of a branch.</summary>
+/// <summary>One request in a branch of a transaction.</summary>
 /// <param name="Request">The request.</param>
-/// <param name="Results">How many operations it comes to.</param>
+/// <param name="Results">How many log operations it translates to.</param>
 /// <param name="Then">The branch of a nested transaction that is taken when its comparisons hold.</param>
-/// <param name="Else">The other one.</param>
+/// <param name="Else">The branch that is taken otherwise.</param>
 internal readonly record struct TransactionStep(RequestOp Request, int Results, TransactionPlan? Then, TransactionPlan? Else);
 
 /// <summary>
-/// One branch of a transaction: the operations that it comes to in the log. An answer that shows earlier values or a count takes a
-/// read of its own beside the operation.
+/// Translates one branch of an etcd transaction into the operations of a log entry. A request that returns previous
+/// values or a count gets an additional read operation.
 /// </summary>
 internal sealed class TransactionPlan
 {
@@ -26,8 +26,9 @@ internal sealed class TransactionPlan
 
     /// <summary>Plans a branch.</summary>
     /// <param name="branch">The branch.</param>
-    /// <param name="withReads">Whether the entry reads what the answer shows; otherwise <see cref="HistoryReads"/>
-    /// does.</param>
+    /// <param name="withReads">
+    /// Whether the entry reads the rows for the response; otherwise <see cref="HistoryReads"/> does.
+    /// </param>
     public TransactionPlan(RepeatedField<RequestOp> branch, bool withReads)
     {
         _withReads = withReads;
@@ -62,10 +63,10 @@ internal sealed class TransactionPlan
     /// <summary>The requests.</summary>
     public IReadOnlyList<TransactionStep> Steps => _steps;
 
-    /// <summary>What is done.</summary>
+    /// <summary>The operations for the log entry.</summary>
     public ImmutableArray<Operation> Operations => [.. _operations];
 
-    /// <summary>Whether a log entry has room for so many conditions and operations.</summary>
+    /// <summary>Whether these conditions and operations fit in a log entry.</summary>
     public static bool Fits(ImmutableArray<Condition> conditions, TransactionPlan then, TransactionPlan otherwise) =>
         Math.Max(
             conditions.Length, then._operations.Count + otherwise._operations.Count) <= Transaction.MaximumOperations
@@ -79,7 +80,7 @@ internal sealed class TransactionPlan
     {
         if (range.Revision > 0 || !_withReads)
         {
-            // What was does not change: the node that answers reads it.
+            // History does not change, so the responding node can read it outside the entry.
             return;
         }
 

@@ -6,18 +6,22 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Rows;
 
-/// <summary>etcd's method <c>Txn</c>.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
-/// <param name="proposals">Proposes what changes something.</param>
-/// <param name="reads">Gives the views.</param>
+/// <summary>
+/// etcd's <c>Txn</c> method. A read-only transaction is evaluated on this node, and one that may write is proposed as
+/// one log entry. If its reads are too large for the entry, it is proposed again without them, and they are served from
+/// history afterwards.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="proposals">Proposes the writes.</param>
+/// <param name="reads">Provides views of the rows.</param>
 internal sealed class TransactionService(
     NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
 {
-    /// <summary>The method, for the leader.</summary>
+    /// <summary>The method for forwarding a transaction to the leader.</summary>
     public static readonly LeaderMethod Method = new("KV/Txn", TxnResponse.Parser);
 
-    /// <summary>Does several things together.</summary>
+    /// <summary>Validates and runs a transaction.</summary>
     public async ValueTask<Reply> TransactAsync(EtcdCall call, TxnRequest request)
     {
         if (TransactionCheck.Check(request, api.Options) is { } fault)
@@ -34,7 +38,7 @@ internal sealed class TransactionService(
             isLocal &= operation.RequestRange is not { Serializable: false };
         }
 
-        // Whose a lease is, a node that is behind can't tell.
+        // A lagging node can't tell whose lease it is, so catch up before the access check.
         var late = usesLeases && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
         if ((late ?? KeyAccess.Refuse(call, request)) is { } denied)
         {
@@ -55,10 +59,12 @@ internal sealed class TransactionService(
         return reply.Status.IsTooMuchForEntry ? await WriteLargeAsync(call, request, reply.Status) : reply;
     }
 
-    /// <summary>Does a transaction whose reads were too large for its log entry.</summary>
+    /// <summary>Runs a transaction whose reads were too large for its log entry.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="request">The transaction, which the caller may do.</param>
-    /// <param name="refusal">What the state machine said, which stands when the reads can't be done apart.</param>
+    /// <param name="request">The transaction, which has passed the access check.</param>
+    /// <param name="refusal">
+    /// The state machine's rejection, which is returned if the reads can't be served separately.
+    /// </param>
     public async ValueTask<Reply> WriteLargeAsync(EtcdCall call, TxnRequest request, EtcdStatus refusal)
     {
         if (HistoryReads.Of(request) is not { } later)
@@ -69,10 +75,13 @@ internal sealed class TransactionService(
         return await ReserveAsync(call, request, all: true) ?? await WriteAsync(call, request, later);
     }
 
-    /// <summary>Takes the memory for what is read after the write. Then it is too late to refuse.</summary>
+    /// <summary>
+    /// Reserves memory for the reads that follow the write, by running them once beforehand. After the write it is too
+    /// late to reject the request.
+    /// </summary>
     /// <param name="call">The request.</param>
     /// <param name="request">The transaction.</param>
-    /// <param name="all">Whether all reads are done then, and not only those of older revisions.</param>
+    /// <param name="all">Whether all reads follow the write, and not only those of older revisions.</param>
     public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool all)
     {
         if (await reads.ConfirmAsync(call) is { } late)
@@ -97,8 +106,8 @@ internal sealed class TransactionService(
         return refusal;
     }
 
-    /// <summary>Reads from the history what the answer to a write lacks.</summary>
-    /// <returns>Whether all of it could be read.</returns>
+    /// <summary>Completes the response to a write, by serving its pending reads from history.</summary>
+    /// <returns>Whether all of them succeeded.</returns>
     public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<OpenRead> open)
     {
         if (!await api.Session.WaitForAsync(open.Max(static read => read.Range.Revision), call.Deadline.Token))
@@ -133,19 +142,20 @@ internal sealed class TransactionService(
 
         if (await WorkForWrites.CheckAsync(call, [whole], call.Deadline) is { } tooMuch)
         {
-            // Its reads can be done outside the entry, but its comparisons can't.
+            // The reads can be moved out of the entry, but the comparisons can't. So a retry helps only if there are
+            // reads.
             var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
             var status = EtcdRefusals.Of(tooMuch);
             return status.IsTooMuchForEntry && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
         }
 
-        // The leader judges the work again, because this node may lack the rows.
+        // The leader checks the amount of work again, because this node may lack the rows.
         var removesMany = TransactionWork.WalksRanges(whole);
         var transaction = EntryCodec.EncodeTransaction(whole);
         var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
         if (outcome is not Outcome.Transacted transacted)
         {
-            // Where several things are wrong, clients of etcd expect to hear of the same one.
+            // If several things are wrong, report the same error as etcd would.
             var isOfPut = refusal == EtcdStatus.KeyNotFound || refusal == EtcdStatus.LeaseNotFound;
             return (isOfPut ? await FindFaultAsync(call, request) : null) ?? refusal!;
         }

@@ -9,16 +9,20 @@ internal readonly record struct BoltRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory
 
 /// <summary>A bucket of a <see cref="BoltFile"/>.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Rows">Its rows in the order of their keys, each valid until the next one. They are gone through twice, and are the same then.</param>
+/// <param name="Rows">
+/// Its rows in key order, each valid until the next one is read. They are enumerated twice, and must be the same both
+/// times.
+/// </param>
 internal sealed record BoltBucket(string Name, IEnumerable<BoltRow> Rows);
 
 /// <summary>
-/// A database file of bbolt, which is what etcd keeps its data in (docs/internals/formats/etcd-snapshot.md). It is
-/// written from its beginning to its end. The beginning says where the end is, so all of it is laid out once before.
+/// Generates a database file of bbolt, etcd's storage engine (docs/internals/formats/etcd-snapshot.md). The file is
+/// streamed from start to end, but its first pages contain the root page and the page count. So the constructor makes a
+/// first pass to compute those.
 /// </summary>
 internal sealed class BoltFile
 {
-    /// <summary>About so many bytes come at a time.</summary>
+    /// <summary>The approximate size of each chunk that <see cref="Read"/> yields.</summary>
     private const int PieceLength = 64 << 10;
 
     private const uint Magic = 0xED0CDAED;
@@ -29,9 +33,9 @@ internal sealed class BoltFile
     private ulong _root;
     private ulong _count;
 
-    /// <summary>Lays a file out.</summary>
+    /// <summary>Computes the layout of a file.</summary>
     /// <param name="buckets">Its buckets, in the order of their names.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the work.</param>
     public BoltFile(IReadOnlyList<BoltBucket> buckets, CancellationToken stop = default)
     {
         _buckets = buckets;
@@ -44,7 +48,7 @@ internal sealed class BoltFile
     /// <summary>Its length in bytes.</summary>
     public long Length => (long)_count * BoltPages.Length;
 
-    /// <summary>Makes its bytes, a piece at a time; each is valid until the next one.</summary>
+    /// <summary>Generates the file's bytes in chunks. Each is valid until the next one is read.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Read()
     {
         var pages = new BoltPages();
@@ -82,7 +86,10 @@ internal sealed class BoltFile
         return bucket;
     }
 
-    /// <summary>Both pages say the same. bbolt writes them in turn, and goes by the newer one that is whole.</summary>
+    /// <summary>
+    /// Writes one of the two meta pages, which have the same content. bbolt updates them alternately, and uses the
+    /// newer valid one.
+    /// </summary>
     private void WriteMeta(BoltPages pages)
     {
         var number = pages.Begin(BoltPageKind.Meta, 0, 0);

@@ -12,31 +12,31 @@ internal enum BoltPageKind : ushort
     Free = 16,
 }
 
-/// <summary>The pages of a <see cref="BoltFile"/>, one behind the other.</summary>
+/// <summary>Writes the consecutive pages of a <see cref="BoltFile"/> into a buffer.</summary>
 internal sealed class BoltPages
 {
-    /// <summary>The length of a page. What does not fit takes the pages behind it, too.</summary>
+    /// <summary>The length of a page. Longer content overflows into the following pages.</summary>
     public const int Length = 4096;
 
-    /// <summary>What stands at the beginning of a page.</summary>
+    /// <summary>The length of a page's header.</summary>
     public const int HeaderLength = 16;
 
-    /// <summary>What stands in a page for each of its rows or children, besides their bytes.</summary>
+    /// <summary>The length of the descriptor that a page has for each row or child, in addition to its bytes.</summary>
     public const int ElementLength = 16;
 
     private readonly ArrayBufferWriter<byte> _output = new(128 << 10);
     private int _end;
 
-    /// <summary>How many there are.</summary>
+    /// <summary>How many pages have been started.</summary>
     public ulong Count { get; private set; }
 
-    /// <summary>Those that were not taken yet.</summary>
+    /// <summary>The bytes written since the last <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Written => _output.WrittenMemory;
 
     /// <summary>How long a page is without the bytes of its rows or children.</summary>
     public static int Fixed(int elements) => HeaderLength + (elements * ElementLength);
 
-    /// <summary>Forgets what was taken.</summary>
+    /// <summary>Discards the buffered bytes, after the caller has consumed them.</summary>
     public void Clear() => _output.ResetWrittenCount();
 
     /// <summary>Begins a page.</summary>
@@ -59,7 +59,7 @@ internal sealed class BoltPages
         return number;
     }
 
-    /// <summary>Ends a page: what is left of it is empty.</summary>
+    /// <summary>Ends a page, and fills the rest of it with zeros.</summary>
     public void End()
     {
         var left = _end - _output.WrittenCount;

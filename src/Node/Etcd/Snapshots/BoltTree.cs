@@ -2,9 +2,12 @@ using System.Buffers;
 
 namespace RaftCluster.Node.Etcd.Snapshots;
 
-/// <summary>Writes the pages of one tree of a <see cref="BoltFile"/>, from its first row to its root.</summary>
-/// <param name="pages">Takes the pages.</param>
-/// <param name="flags">What stands with each row: 0, or 1 when it is a bucket.</param>
+/// <summary>
+/// Writes one B+ tree of a <see cref="BoltFile"/> bottom-up, from sorted rows: each page is written when it is full,
+/// and the root last.
+/// </summary>
+/// <param name="pages">Receives the pages.</param>
+/// <param name="flags">The flags of each row: 0, or 1 if the row is a bucket.</param>
 internal sealed class BoltTree(BoltPages pages, uint flags)
 {
     private readonly ArrayBufferWriter<byte> _data = new(BoltPages.Length);
@@ -12,7 +15,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
     private readonly List<Level> _levels = [];
     private byte[] _first = [];
 
-    /// <summary>Adds a row, whose key is behind that of the last one.</summary>
+    /// <summary>Adds a row, whose key must be greater than the previous one.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (_rows.Count > 0 && BoltPages.Fixed(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length > BoltPages.Length)
@@ -30,7 +33,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         _data.Write(value);
     }
 
-    /// <summary>Writes what is left.</summary>
+    /// <summary>Writes the remaining pages.</summary>
     /// <returns>The root's page.</returns>
     public ulong End()
     {
@@ -57,7 +60,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         var at = BoltPages.Fixed(_rows.Count) - BoltPages.HeaderLength;
         foreach (var (key, value) in _rows)
         {
-            // Where the row's bytes are is counted from where this is said.
+            // The offset of a row's bytes is relative to its own descriptor.
             pages.U32(flags);
             pages.U32((uint)at);
             pages.U32((uint)key);
@@ -82,7 +85,8 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         var level = _levels[at];
         if (BoltPages.Fixed(level.Children.Count + 1) + level.KeyBytes + key.Length > BoltPages.Length)
         {
-            // One stays, so that the next page has two: bbolt ends when it balances a branch that has a single child.
+            // Keep one child back, so that the next page has two. bbolt crashes when it rebalances a branch with a
+            // single child.
             EndBranch(at, level.Children.Count - 1);
         }
 
@@ -115,7 +119,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         AddChild(at + 1, children[0].Key, page);
     }
 
-    /// <summary>The pages of one level that no page above names yet, each with its first key.</summary>
+    /// <summary>The pages of one level that have no parent yet, each with its first key.</summary>
     private sealed class Level
     {
         public List<(byte[] Key, ulong Page)> Children { get; } = [];

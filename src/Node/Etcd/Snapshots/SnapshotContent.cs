@@ -7,13 +7,18 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Snapshots;
 
-/// <summary>What etcd keeps in its buckets, made of a view's rows and leases, as if all history below the view's revision had been compacted.</summary>
+/// <summary>
+/// Builds the buckets of an etcd snapshot from a view's rows and leases, as if all history below the view's revision
+/// had been compacted.
+/// </summary>
 internal static class SnapshotContent
 {
-    /// <summary>Where a revision's number within its transaction stands in a key, behind the revision and a sign between them.</summary>
+    /// <summary>
+    /// The offset of the sub-revision (the number within a transaction) in a key, after the revision and a separator.
+    /// </summary>
     private const int SubAt = sizeof(long) + 1;
 
-    /// <summary>Puts the rows of a view into the order in which etcd keeps them: by the revision that wrote them.</summary>
+    /// <summary>Sorts the rows of a view as etcd stores them: by the revision that wrote them.</summary>
     public static void Sort(IRowReader view, SortedRecords rows, CancellationToken stop)
     {
         foreach (var row in view.Range(TableNames.KeyValue, KeyRange.All, view.Position.Revision))
@@ -26,8 +31,11 @@ internal static class SnapshotContent
         rows.Complete();
     }
 
-    /// <summary>The buckets, in the order of their names. Members, users and alarms are the new cluster's own.</summary>
-    /// <param name="position">Where the view stands.</param>
+    /// <summary>
+    /// The buckets, in the order of their names. Those for members, users and alarms are empty, because the new cluster
+    /// has its own.
+    /// </summary>
+    /// <param name="position">The view's position in the log.</param>
     /// <param name="rows">The view's rows.</param>
     /// <param name="leases">The view's leases.</param>
     public static IReadOnlyList<BoltBucket> Of(in AppliedPosition position, SortedRecords rows, IEnumerable<(long Id, TimeSpan Term)> leases)

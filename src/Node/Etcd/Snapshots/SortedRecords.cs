@@ -4,16 +4,17 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftCluster.Node.Etcd.Snapshots;
 
-/// <summary>There is no room on the disk for what has to be kept for a while.</summary>
+/// <summary>The disk has no space for the temporary file of <see cref="SortedRecords"/>.</summary>
 internal sealed class NoRoomException() : Exception("the disk has no room for the rows while they are sorted");
 
 /// <summary>
-/// Brings records into the order of their numbers. Records that do not fit into memory wait in a file, in parts that are sorted already. The file
-/// has no name once it is open, so nothing of it is left when the process ends, whatever ends it.
+/// An external merge sort of records by number, for etcd snapshots. Records that do not fit in memory are written to a
+/// temporary file in sorted runs, which are merged when they are read. The file is unlinked as soon as it is open, so
+/// nothing is left however the process ends.
 /// </summary>
 /// <param name="folder">Where the file is made when one is needed.</param>
 /// <param name="most">How many bytes are kept in memory.</param>
-/// <param name="hasRoom">Whether the disk can take so many bytes more.</param>
+/// <param name="hasRoom">Whether the disk has space for this many more bytes.</param>
 internal sealed class SortedRecords(string folder, int most, Func<long, bool> hasRoom) : IDisposable
 {
     private const int HeaderLength = sizeof(long) + sizeof(int);
@@ -28,7 +29,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
     /// <summary>Adds a record.</summary>
     /// <param name="number">Its number.</param>
     /// <param name="length">Its length.</param>
-    /// <returns>Where its bytes are to be written, before anything else is added.</returns>
+    /// <returns>The buffer for its bytes, which the caller must fill before adding another record.</returns>
     public Span<byte> Add(long number, int length)
     {
         if (_used > 0 && _used + length > most)
@@ -46,7 +47,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
         return _memory.AsSpan(_used - length, length);
     }
 
-    /// <summary>Sorts what was added: nothing may be added any more.</summary>
+    /// <summary>Finishes sorting. No record may be added afterwards.</summary>
     public void Complete()
     {
         if (_parts.Count == 0)
@@ -59,7 +60,10 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
         _memory = [];
     }
 
-    /// <summary>Goes through the records in the order of their numbers, always in the same one. Each is valid until the next one.</summary>
+    /// <summary>
+    /// Enumerates the records in the order of their numbers, which is the same each time. Each is valid until the next
+    /// one is read.
+    /// </summary>
     public IEnumerable<(long Number, ReadOnlyMemory<byte> Record)> Read()
     {
         if (_parts.Count == 0)
@@ -152,7 +156,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
         _length += bytes.Length;
     }
 
-    /// <summary>Reads one part of the file.</summary>
+    /// <summary>Reads one sorted run of the file.</summary>
     private sealed class Part(SafeFileHandle file, long start, long end, int order)
     {
         private byte[] _buffer = new byte[64 << 10];
@@ -164,7 +168,9 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
 
         public ReadOnlyMemory<byte> Record { get; private set; }
 
-        /// <summary>Of two records with one number, that of the earlier part comes first.</summary>
+        /// <summary>
+        /// The merge order. Of two records with the same number, that of the earlier run comes first.
+        /// </summary>
         public (long, int) Place => (Number, order);
 
         public bool Next()
@@ -184,7 +190,7 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
             return true;
         }
 
-        /// <summary>Reads on until so many bytes are there.</summary>
+        /// <summary>Reads from the file until the buffer has this many unread bytes.</summary>
         private void Have(int count)
         {
             if (_filled - _at >= count)

@@ -7,22 +7,28 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Etcd.Upkeep;
 
 /// <summary>
-/// Finds the members that have etcd's alarm <c>NOSPACE</c>: a disk is low, or the quota of <c>kv</c> refuses writes.
+/// Finds the members that have etcd's alarm <c>NOSPACE</c>: a disk is low, or the quota of <c>kv</c> rejects writes.
 /// </summary>
-/// <param name="api">What the node consists of.</param>
+/// <param name="api">The node's services.</param>
 internal sealed class Alarms(Http.HttpServices api)
 {
-    /// <summary>Where a follower asks its leader. Only the leader knows the other disks.</summary>
+    /// <summary>
+    /// The path at which a follower queries its leader. Only the leader knows the state of the other disks.
+    /// </summary>
     public const string Path = "/health/alarms";
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(1);
 
-    /// <summary>What this node knows, as <see cref="Path"/> answers it: a member's id in each line.</summary>
+    /// <summary>
+    /// The response body for <see cref="Path"/>: the ids of the members that this node knows to have the alarm, one per
+    /// line.
+    /// </summary>
     public string Show() =>
         string.Concat(Known().Select(static id => id.ToString(CultureInfo.InvariantCulture) + "\n"));
 
     /// <summary>
-    /// The ids of the members that have the alarm. A node that can't ask its leader tells what it knows itself.
+    /// The ids of the members that have the alarm. A node that can't reach its leader returns those that it knows of
+    /// itself.
     /// </summary>
     public async ValueTask<IReadOnlyList<ulong>> FindAsync()
     {

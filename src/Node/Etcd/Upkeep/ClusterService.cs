@@ -7,16 +7,17 @@ using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd.Upkeep;
 
-/// <summary>etcd's service <c>Cluster</c>.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
-/// <param name="rows">Tells whether what this node knows is the newest.</param>
+/// <summary>etcd's <c>Cluster</c> service, which lists and changes the members.</summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="rows">Waits until this node is up to date, for a linearizable list.</param>
 internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, EtcdReads rows)
 {
     private string Scheme => api.Options.Security.Certificates is null ? "http" : "https";
 
     /// <summary>
-    /// Whether an id is a member's. The tool that added it knows it by the id that it had before its node joined.
+    /// Whether an id belongs to a member. That includes the id that it had before its node joined, because the tool
+    /// that added it knows only that one.
     /// </summary>
     public static bool HasId(Consensus.Member member, ulong id) =>
         EtcdHeaders.IdOf(member.Id) == id || EtcdHeaders.IdOf(UnstartedMember.NameOf(member.Peer)) == id;
@@ -28,11 +29,11 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             : Reply.Of(new MemberListResponse { Header = headers.At(0), Members = { Members() } });
 
     /// <summary>
-    /// Keeps a place for the node that will join with a peer address. A voter gets its vote when it has caught up.
+    /// Adds a placeholder for the node that will join with a peer address. A voter gets its vote when it has caught up.
     /// </summary>
     public ValueTask<Reply> AddAsync(EtcdCall call, MemberAddRequest request)
     {
-        // Every member has an HTTP address of its own. Until the node tells it, the peer address stands for it.
+        // Every member needs a distinct HTTP address. Until the node reports its own, the peer address is used.
         if (ReadPeer(request.PeerURLs) is not { } peer
             || Addresses.ReadUrl($"{Scheme}://{peer}", out var url) is not null)
         {
@@ -74,7 +75,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             new MemberChange.Alter(member.Member.Id) { Role = MemberRole.Voter },
             () => new MemberPromoteResponse { Header = headers.At(0), Members = { Members() } });
 
-    /// <summary>Changes the address at which the other nodes reach a member. It has one.</summary>
+    /// <summary>Changes a member's peer address. A member has exactly one.</summary>
     public ValueTask<Reply> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
         ReadPeer(request.PeerURLs) is not { } peer ? new(EtcdStatus.BadMemberUrls)
         : Find(request.ID, out var refusal) is not { } member ? new(refusal)
@@ -89,7 +90,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             ? peer
             : null;
 
-    /// <summary>Finds a member on the leader: a follower's list may be old.</summary>
+    /// <summary>Finds a member on the leader, because a follower's list may be stale.</summary>
     private MemberStatus? Find(ulong id, out EtcdStatus refusal)
     {
         var status = api.Consensus.Status;
@@ -128,7 +129,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         };
         if (UnstartedMember.Is(known))
         {
-            // etcd's tools tell a member that has not started by its empty name.
+            // etcd's tools recognize a member that has not started by its empty name.
             shown.IsLearner = known.Promotion != Promotion.Auto;
             return shown;
         }

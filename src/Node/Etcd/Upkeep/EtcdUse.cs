@@ -3,21 +3,25 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Upkeep;
 
-/// <summary>Has the cluster note that etcd's clients use it. A restore or recovery then raises the revision.</summary>
-/// <param name="api">What the node consists of.</param>
+/// <summary>
+/// Records in the cluster that etcd's clients use it. A restore or recovery then raises the revision.
+/// </summary>
+/// <param name="api">The node's services.</param>
 internal sealed class EtcdUse(NodeServices api)
 {
-    /// <summary>The term in which this node made the note, or is making it.</summary>
+    /// <summary>The term in which this node has proposed the marker, or is proposing it.</summary>
     private long _term = -1;
 
     /// <summary>
-    /// Whether a method shows that a client keeps revisions or leases. Those that monitoring calls don't.
+    /// Whether a method indicates a client that relies on revisions or leases. The methods that monitoring calls do
+    /// not.
     /// </summary>
     public static bool IsShownBy(string method) =>
         method.Split('/')[0] is "KV" or "Watch" or "Lease" or "Lock" or "Election" or "Migration";
 
     /// <summary>
-    /// Makes the note beside a call, once in each term: a member of an earlier version may have passed over it.
+    /// Proposes the marker in the background, once per term, because a member of an earlier version may have ignored
+    /// it.
     /// </summary>
     public void Note()
     {

@@ -7,22 +7,25 @@ using ServingStatus = RaftCluster.Node.Etcd.Messages.HealthCheckResponse.Types.S
 namespace RaftCluster.Node.Etcd.Upkeep;
 
 /// <summary>
-/// gRPC's own service <c>Health</c>, which probes and balancers ask (grpc/grpc, doc/health-checking.md).
+/// The standard gRPC <c>Health</c> service, which probes and load balancers call (grpc/grpc, doc/health-checking.md).
 /// </summary>
-/// <param name="api">What the node consists of.</param>
+/// <param name="api">The node's services.</param>
 internal sealed class HealthService(NodeServices api)
 {
     private static readonly EtcdStatus _unknown = new(StatusCode.NotFound, "unknown service");
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
-    // As in etcd, a node without a leader serves: a probe must not restart it for the others' outage.
+    // As in etcd, a node without a leader counts as serving, so that a probe does not restart it when other nodes are
+    // down.
     private ServingStatus Now => api.Health.IsStopping ? ServingStatus.NotServing : ServingStatus.Serving;
 
-    /// <summary>Tells whether this node serves. It has one state for all services, whose name is empty.</summary>
+    /// <summary>
+    /// Reports whether this node is serving. There is one state for all services, under the empty name.
+    /// </summary>
     public ValueTask<Reply> CheckAsync(EtcdCall call, HealthCheckRequest request) =>
         new(request.Service.Length > 0 ? _unknown : Reply.Of(new HealthCheckResponse { Status = Now }));
 
-    /// <summary>Tells it now, and whenever it changes.</summary>
+    /// <summary>Sends the state now, and whenever it changes.</summary>
     public async ValueTask<EtcdStatus> WatchAsync(EtcdCall call, IEtcdStream stream)
     {
         var (isKnown, fault) = await ReadServiceAsync(call, stream);
@@ -44,7 +47,7 @@ internal sealed class HealthService(NodeServices api)
         }
     }
 
-    /// <summary>Keeps nothing of the request, whose name may be long.</summary>
+    /// <summary>Reads the request without retaining it, because its service name may be long.</summary>
     private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(
         EtcdCall call, IEtcdStream stream)
     {
@@ -53,19 +56,20 @@ internal sealed class HealthService(NodeServices api)
     }
 
     /// <summary>
-    /// The server would keep what a client sends on, up to the stream's window, and this needs no token.
+    /// Discards further messages. Kestrel would otherwise buffer them up to the stream's window, and this method needs
+    /// no token.
     /// </summary>
     private static async Task DiscardAsync(IEtcdStream stream, CancellationToken end)
     {
         try
         {
-            // A read gives the memory of the message before it back.
+            // A read releases the memory of the previous message.
             _ = await stream.ReadAsync(HealthCheckRequest.Parser, end);
             await stream.EndReadingAsync(end);
         }
         catch (Exception left) when (left is IOException or OperationCanceledException)
         {
-            // The other task learns of it by itself.
+            // The reporting task notices the end by itself.
         }
     }
 

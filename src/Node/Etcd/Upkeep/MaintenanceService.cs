@@ -11,9 +11,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Upkeep;
 
-/// <summary>etcd's service <c>Maintenance</c>.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
+/// <summary>
+/// etcd's <c>Maintenance</c> service: status, alarms, hashes and leadership transfer. <see cref="SnapshotService"/> has
+/// its method <c>Snapshot</c>.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
 /// <param name="proposals">Proposes the end of an alarm.</param>
 internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
 {
@@ -22,7 +25,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
 
     private readonly Alarms _alarms = new(api);
 
-    /// <summary>Tells how this node is.</summary>
+    /// <summary>Returns this node's status.</summary>
     public async ValueTask<Reply> StatusAsync(EtcdCall call, StatusRequest request)
     {
         var alarms = await _alarms.FindAsync();
@@ -54,7 +57,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     }
 
     /// <summary>
-    /// Lists the alarms, or ends that of the quota. An alarm also ends by itself, when there is room.
+    /// Lists the alarms, or disarms the quota's alarm. An alarm also ends by itself when there is free space again.
     /// </summary>
     public async ValueTask<Reply> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
@@ -71,7 +74,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
                 return refusal;
             }
 
-            // The answer names those that ended. That of a low disk stays.
+            // The response lists the alarms that ended. The alarm of a low disk stays.
             members = members.Except(await _alarms.FindAsync());
         }
 
@@ -79,7 +82,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         return Reply.Of(new AlarmResponse { Header = Header(), Alarms = { alarms } });
     }
 
-    /// <summary>Has nothing to do: room is given back all the time.</summary>
+    /// <summary>Does nothing, because space is reclaimed continuously.</summary>
     public ValueTask<Reply> DefragmentAsync(EtcdCall call, DefragmentRequest request) =>
         new(Reply.Of(new DefragmentResponse { Header = Header() }));
 
@@ -105,7 +108,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         });
     }
 
-    /// <summary>Hands the leadership over. A client asks the leader itself.</summary>
+    /// <summary>Transfers the leadership. The client must send this to the leader.</summary>
     public async ValueTask<Reply> MoveLeaderAsync(EtcdCall call, MoveLeaderRequest request)
     {
         if (api.Consensus.Leadership.Role != Role.Leader)
@@ -139,7 +142,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     private async ValueTask<uint> HashOfAsync(IRowReader rows, long revision, CancellationToken aborted)
     {
         var hash = new Crc32();
-        // Tools take 0 for no hash, which is what no rows would come to.
+        // Seed the hash. Without rows it would be 0, which tools read as no hash.
         hash.Append("kv"u8);
         var numbers = new byte[8 * 4];
         var pace = new Pace(api.LongReads);

@@ -7,9 +7,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Etcd.Upkeep;
 
 /// <summary>
-/// Takes the changes of <c>raftctl import --from-etcd</c>. etcd's own calls can set neither versions nor an order.
+/// Accepts the changes that <c>raftctl import --from-etcd</c> sends. It exists because etcd's own methods can set
+/// neither versions nor an order.
 /// </summary>
-/// <param name="proposals">Proposes them.</param>
+/// <param name="proposals">Proposes the changes.</param>
 internal sealed class MigrationService(EtcdProposals proposals)
 {
     private static readonly EtcdStatus _badVersion = new(
@@ -17,7 +18,7 @@ internal sealed class MigrationService(EtcdProposals proposals)
     private static readonly EtcdStatus _tooOld = EtcdStatus.Unsupported(
         "raftcluster: some members run an earlier version");
 
-    /// <summary>Writes changes in their order, up to the first revision that is refused.</summary>
+    /// <summary>Writes changes in their order, up to the first revision that is rejected.</summary>
     public async ValueTask<Reply> ImportAsync(EtcdCall call, ImportRequest request)
     {
         if (Check(request, call.Node.Options.EtcdMaxRequest) is { } fault)

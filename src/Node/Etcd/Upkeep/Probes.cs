@@ -6,9 +6,10 @@ using RaftCluster.Node.Consistency;
 namespace RaftCluster.Node.Etcd.Upkeep;
 
 /// <summary>
-/// What etcd's tools and probes ask by a plain GET: <c>/version</c>, <c>/health</c>, and etcd's single checks.
+/// Serves the plain GET endpoints that etcd's tools and probes use: <c>/version</c>, <c>/health</c>, and the individual
+/// checks under <c>/livez</c> and <c>/readyz</c>.
 /// </summary>
-/// <param name="api">What the node consists of.</param>
+/// <param name="api">The node's services.</param>
 internal sealed class Probes(Http.HttpServices api)
 {
     private const string Version = "/version";
@@ -21,12 +22,12 @@ internal sealed class Probes(Http.HttpServices api)
 
     private readonly Alarms _alarms = new(api);
 
-    /// <summary>Whether a request is one of these.</summary>
+    /// <summary>Whether a request is for one of these endpoints.</summary>
     public static bool Is(HttpRequest request, string path) =>
         path is Version or Health or Alarms.Path or LiveRead or LocalRead or QuorumRead or Corruption or Voter
         && HttpMethods.IsGet(request.Method);
 
-    /// <summary>Answers one.</summary>
+    /// <summary>Handles such a request.</summary>
     public async ValueTask AnswerAsync(HttpContext http, string path)
     {
         switch (path)
@@ -61,7 +62,7 @@ internal sealed class Probes(Http.HttpServices api)
 
     private async ValueTask ShowCheckAsync(HttpContext http, string path)
     {
-        // A node that finds its data damaged ends, so one that answers passes data_corruption.
+        // A node that finds its data damaged exits, so one that responds passes data_corruption.
         var wrong = path switch
         {
             QuorumRead => await TryReadAsync(),

@@ -10,17 +10,20 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Etcd.Upkeep;
 
-/// <summary>The method <c>Snapshot</c> of etcd's service <c>Maintenance</c>: this node's rows and leases as a file that etcd is restored from.</summary>
-/// <param name="api">What the node consists of.</param>
-/// <param name="headers">Makes the answers' headers.</param>
+/// <summary>
+/// The method <c>Snapshot</c> of etcd's <c>Maintenance</c> service. It streams this node's rows and leases as a file
+/// from which etcd can be restored.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
 internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
 {
-    /// <summary>So much of the rows is sorted in memory.</summary>
+    /// <summary>How many bytes of rows are sorted in memory.</summary>
     private const int MostInMemory = 32 << 20;
 
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
-    /// <summary>Sends the file, and behind it the SHA-256 of its bytes, which etcd's tools look for.</summary>
+    /// <summary>Sends the file, followed by its SHA-256, which etcd's tools expect.</summary>
     public async ValueTask<EtcdStatus> SaveAsync(EtcdCall call, IEtcdStream stream)
     {
         using (call.Deadline.EndWith(call.Aborted))
@@ -34,7 +37,7 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
             await stream.EndReadingAsync(call.Deadline.Token);
         }
 
-        // Whoever takes nothing must not keep the place, and the disk.
+        // A client that stops reading must not keep the backup slot and the disk space.
         await using var clock = api.Time.CreateTimer(static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.LongestStall), stream, _period, _period);
         if (!api.Backups.TryEnter())
         {
@@ -87,6 +90,6 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         await stream.WriteAsync(new SnapshotResponse { Header = header, Blob = UnsafeByteOperations.UnsafeWrap(hash.GetHashAndReset()) });
     }
 
-    /// <summary>Whether the disk takes so many bytes more, and keeps its reserve.</summary>
+    /// <summary>Whether the disk has space for this many more bytes, beyond its reserve.</summary>
     private bool HasRoom(long bytes) => api.Space?.Look() is not { Reserve: > 0 } room || room.Free - bytes >= room.Reserve + room.Working;
 }

@@ -5,7 +5,7 @@ using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
-/// <summary>Waits for changes of some keys, for a request that goes on when they come.</summary>
+/// <summary>An internal watch, with which locks and elections wait for changes of some keys.</summary>
 internal sealed class ChangeWaiter : IDisposable
 {
     private readonly ChangeHub _hub;
@@ -14,10 +14,12 @@ internal sealed class ChangeWaiter : IDisposable
     private readonly Watch _watch;
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
 
-    /// <param name="hub">Tells what comes.</param>
+    /// <param name="hub">The source of the changes.</param>
     /// <param name="keys">Which keys, and which changes.</param>
     /// <param name="next">The first revision that is of interest.</param>
-    /// <param name="budget">Counts the changes until the next are asked for; null when they have no values.</param>
+    /// <param name="budget">
+    /// Counts the changes' memory until the next call of <see cref="NextAsync"/>; null if they have no values.
+    /// </param>
     public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, ResponseMeter? budget = null)
     {
         (_hub, _budget, _events) = (hub, budget, new WatchEvents(budget));
@@ -25,8 +27,8 @@ internal sealed class ChangeWaiter : IDisposable
     }
 
     /// <summary>Waits for changes.</summary>
-    /// <param name="stop">Cancelled when nobody waits any more.</param>
-    /// <returns>The next ones; none when history was dropped that has some, or when the node stops.</returns>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <returns>The next events; empty if the history that they are in was compacted, or if the node stops.</returns>
     public async ValueTask<List<Event>> NextAsync(CancellationToken stop)
     {
         _budget?.Release();

@@ -7,10 +7,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
-/// <summary>One watch of a stream, and how far it has come.</summary>
+/// <summary>
+/// One watch of a <see cref="WatchStream"/>: its keys, its options, and its position in the change log.
+/// </summary>
 internal sealed class Watch : IDisposable
 {
-    /// <summary>What a watch, its cursor and its entry in the hub take besides their keys.</summary>
+    /// <summary>The memory of a watch, its cursor and its entry in the hub, without their keys.</summary>
     private const int Overhead = 1200;
 
     /// <summary>The request, the range, the filter and the hub's index each have the key.</summary>
@@ -20,10 +22,10 @@ internal sealed class Watch : IDisposable
     private int _isDue;
 
     /// <param name="hub">The node's changes.</param>
-    /// <param name="id">Its number on the stream.</param>
+    /// <param name="id">Its id on the stream.</param>
     /// <param name="request">What is watched.</param>
     /// <param name="start">The first revision that is of interest.</param>
-    /// <param name="wake">Called when there is something for it.</param>
+    /// <param name="wake">Called when there are changes for it.</param>
     public Watch(ChangeHub hub, long id, WatchCreateRequest request, long start, Action<Watch> wake)
     {
         (Id, Start, Keys) = (id, start, KeyRanges.Of(request.Key, request.RangeEnd));
@@ -44,10 +46,10 @@ internal sealed class Watch : IDisposable
         Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys };
     }
 
-    /// <summary>Its memory, which it gives back when it ends; null where its stream's covers it.</summary>
+    /// <summary>Its reservation, which is released with it; null if its stream's reservation covers it.</summary>
     public Reservation? Memory { get; init; }
 
-    /// <summary>Its number on the stream.</summary>
+    /// <summary>Its id on the stream.</summary>
     public long Id { get; }
 
     /// <summary>The keys that it is for.</summary>
@@ -56,19 +58,19 @@ internal sealed class Watch : IDisposable
     /// <summary>The first revision that is of interest.</summary>
     public long Start { get; }
 
-    /// <summary>Yields the changes of all keys that begin as its own do.</summary>
+    /// <summary>Yields the changes of all keys that share the prefix of its range.</summary>
     public ChangeCursor Cursor { get; }
 
-    /// <summary>When something was sent last.</summary>
+    /// <summary>The timestamp of the last message that was sent for it.</summary>
     public long SentAt { get; set; }
 
-    /// <summary>How often in a row its next events got no memory.</summary>
+    /// <summary>How many times in a row its next events got no memory.</summary>
     public int Rejections { get; set; }
 
-    /// <summary>Whether events come with the row as it was before.</summary>
+    /// <summary>Whether events include the previous row.</summary>
     public bool WantsBefore { get; }
 
-    /// <summary>Whether the client wants to hear from time to time how far it is.</summary>
+    /// <summary>Whether the client requested periodic progress notifications.</summary>
     public bool WantsProgress { get; }
 
     /// <summary>Whether the events of one revision may come in several messages.</summary>
@@ -78,8 +80,8 @@ internal sealed class Watch : IDisposable
     public bool Wants(IChangeWalk change) => !_isMute && Keys.Has(change.Key);
 
     /// <summary>
-    /// Whether its client may hear that it has come to a revision. The client resumes behind that revision, which must
-    /// not take it back before its start.
+    /// Whether a progress notification for a revision may be sent. The client resumes after that revision, which must
+    /// not move it back before its start.
     /// </summary>
     public bool HasReached(long revision) => revision >= Start - 1 && Cursor.HasPassed(revision);
 
@@ -93,13 +95,13 @@ internal sealed class Watch : IDisposable
         Memory?.Dispose();
     }
 
-    /// <summary>Notes that there is something to do; false when that was noted already.</summary>
+    /// <summary>Marks the watch as having work to do; false if it was marked already.</summary>
     public bool BecomesDue() => Interlocked.Exchange(ref _isDue, 1) == 0;
 
-    /// <summary>What there was to do is being done.</summary>
+    /// <summary>Clears that mark, before the work is done.</summary>
     public void Begin() => Volatile.Write(ref _isDue, 0);
 
-    /// <summary>What all keys of a range begin with, as long as it is known without looking at them.</summary>
+    /// <summary>The common prefix of all keys in a range, as far as the bounds determine it.</summary>
     private static byte[] PrefixOf(KeyRange keys)
     {
         var start = keys.Start.Span;
@@ -108,7 +110,9 @@ internal sealed class Watch : IDisposable
             return [];
         }
 
-        if (KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span) || (keys.End.Length == start.Length + 1 && keys.End.Span.StartsWith(start) && keys.End.Span[^1] == 0))
+        var isPrefix = KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span);
+        var isSingleKey = keys.End.Length == start.Length + 1 && keys.End.Span.StartsWith(start) && keys.End.Span[^1] == 0;
+        if (isPrefix || isSingleKey)
         {
             return start.ToArray();
         }

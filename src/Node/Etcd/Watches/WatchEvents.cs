@@ -7,16 +7,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
-/// <summary>What a watch found when it read on.</summary>
+/// <summary>The result of one read of a watch's events.</summary>
 /// <param name="Events">The events, in their order.</param>
-/// <param name="HasMore">Whether there is more already.</param>
+/// <param name="HasMore">Whether more events are available now.</param>
 /// <param name="Compacted">The revision from which the client can watch again, when this watch must end; otherwise
 /// 0.</param>
 /// <param name="Refusal">Why the next revision got no memory; null when it did.</param>
 internal readonly record struct WatchStep(
     List<Event> Events, bool HasMore, long Compacted = 0, EtcdStatus? Refusal = null);
 
-/// <summary>Makes etcd's events of the changes that a watch's cursor yields. For one task.</summary>
+/// <summary>Converts the changes that a watch's cursor yields into etcd's events. Not thread-safe.</summary>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
 internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
 {
@@ -33,7 +33,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     /// <inheritdoc/>
     public bool IsFull => _bytes >= SliceBytes || _failedAt > 0;
 
-    /// <summary>Reads whole revisions. Only a watch that takes fragments may get a part of one.</summary>
+    /// <summary>Reads complete revisions. Only a watch that allows fragments may get a part of one.</summary>
     /// <param name="watch">The watch.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
     public async ValueTask<WatchStep> ReadAsync(Watch watch, CancellationToken stop)
@@ -59,7 +59,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return new WatchStep(events, HasMore: step != FeedStep.AtEnd);
         }
 
-        // The revisions before go out first. Then the one that failed is tried by itself.
+        // Send the earlier revisions first. The one that failed is then retried alone.
         _ = events.RemoveAll(made => made.Kv.ModRevision == _failedAt);
         cursor.MoveTo(_failedAt);
         if (events.Count > 0)
@@ -83,7 +83,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         var before = _watch.WantsBefore ? change.ReadBefore() : null;
         if (_watch.WantsBefore && before is null && change.Kind != ChangeOperation.Insert)
         {
-            // Without the row from before the client would take an update for an insert.
+            // Without the previous row, the client would mistake an update for an insert.
             _failedAt = change.Revision;
             return false;
         }
@@ -91,7 +91,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         var made = EventOf(change, before);
         var bytes = ResponseMeter.SizeOf(made.Kv) + (made.PrevKv is null ? 0 : ResponseMeter.SizeOf(made.PrevKv));
 
-        // A revision whose first fragments are out can't begin anew. Its rest comes one slice at a time.
+        // A revision whose first fragments were sent can't be restarted, so it is not subject to the budget. Its rest
+        // is read one slice at a time.
         if (!_isRest && budget?.Spend(bytes) is { } refusal)
         {
             (_failedAt, _refusal) = (change.Revision, refusal);
@@ -106,7 +107,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     /// <inheritdoc/>
     public void EndTransaction()
     {
-        // Other watches have waited for all fragments of this revision.
+        // End the slice after a fragmented revision, because other watches have waited for all its fragments.
         _bytes = _isRest ? SliceBytes : _bytes;
     }
 

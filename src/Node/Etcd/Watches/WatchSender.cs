@@ -4,8 +4,10 @@ using RaftCluster.Node.Etcd.Wire;
 
 namespace RaftCluster.Node.Etcd.Watches;
 
-/// <summary>Sends a watch its next events: in one message, or in fragments if it takes those. For one task.</summary>
-/// <param name="headers">Makes the messages' headers.</param>
+/// <summary>
+/// Sends a watch's next events: in one message, or in fragments if the watch allows them. Not thread-safe.
+/// </summary>
+/// <param name="headers">Creates response headers.</param>
 /// <param name="stream">The client.</param>
 /// <param name="budget">Counts the memory of what is not sent yet.</param>
 internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, ResponseMeter budget)
@@ -13,9 +15,10 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
     private readonly WatchEvents _events = new(budget);
 
     /// <summary>
-    /// Sends a slice. It ends with a whole revision: clients can't take other messages between fragments.
+    /// Sends the next batch of events. It ends on a revision boundary, because clients can't handle other messages
+    /// between fragments.
     /// </summary>
-    /// <returns>What was read last.</returns>
+    /// <returns>The result of the last read.</returns>
     public async ValueTask<WatchStep> SendAsync(Watch watch, CancellationToken stop)
     {
         try

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Etcd.Watches;
 /// <content>The task that reads what the client asks for.</content>
 internal sealed partial class WatchStream
 {
-    /// <summary>Requests wait in a queue, so they must not keep what no budget counts.</summary>
+    /// <summary>Drops unknown fields, because requests wait in a queue and no budget counts those fields.</summary>
     private static readonly MessageParser<WatchRequest> _parser = WatchRequest.Parser.WithDiscardUnknownFields(true);
 
     private async Task ReceiveAsync(CancellationToken end)
@@ -16,12 +16,12 @@ internal sealed partial class WatchStream
         {
             while (true)
             {
-                // Before the read, so that the queue always takes what was reserved for.
+                // Wait for space before reading, so that the queue always accepts a request whose memory is reserved.
                 _ = await _requests.Writer.WaitToWriteAsync(end);
                 var (request, fault) = await stream.ReadAsync(_parser, end);
                 if (request is null)
                 {
-                    // A client that sends no more may still listen.
+                    // A client that has finished sending may still receive.
                     _fault = fault;
                     Wake();
                     return;
@@ -34,12 +34,12 @@ internal sealed partial class WatchStream
         catch (Exception left) when (left is IOException or OperationCanceledException
             or Microsoft.AspNetCore.Connections.ConnectionAbortedException)
         {
-            // The other task learns of it by itself.
+            // The serving task notices the end by itself.
         }
     }
 
     /// <summary>
-    /// Reserves a new watch's memory as its request arrives. One that gets none loses its keys at once.
+    /// Reserves a new watch's memory as its request arrives. If there is none, the request's keys are dropped at once.
     /// </summary>
     private Received Reserve(WatchRequest request)
     {

@@ -13,21 +13,22 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Etcd.Watches;
 
 /// <summary>
-/// One stream with any number of watches. One task reads what the client asks for, one serves all watches in turn, so nothing
-/// that it says of how far they are can overtake an event.
+/// One call of etcd's <c>Watch</c> method, which carries any number of watches. One task reads the client's requests,
+/// and another serves all watches in turn. Only the second one writes, so a progress notification can never overtake an
+/// event.
 /// </summary>
 internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
 {
-    /// <summary>Stands for all watches of the stream.</summary>
+    /// <summary>The watch id that addresses all watches of the stream.</summary>
     private const long All = -1;
 
-    /// <summary>How many requests are answered one after the other.</summary>
+    /// <summary>How many requests are queued, and handled in one batch.</summary>
     private const int MostTogether = 64;
 
-    /// <summary>How often it looks whether there is a leader, and who wants to hear how far it is.</summary>
+    /// <summary>The interval for checking that there is a leader, and for progress notifications.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
-    /// <summary>As etcd's errors look in the text of an answer.</summary>
+    /// <summary>The denial as etcd formats it in a cancel reason.</summary>
     private static readonly string _denied = $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
 
     private static readonly TimeSpan _soon = TimeSpan.FromMilliseconds(10);
@@ -37,22 +38,28 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private readonly WatchSender _sender = new(headers, stream, call.NewBudget());
     private readonly Dictionary<long, Watch> _watches = [];
 
-    /// <summary>A client that asks for more than it reads answers is made to wait.</summary>
+    /// <summary>Bounded, so that a client that sends requests faster than it reads responses has to wait.</summary>
     private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MostTogether);
 
     private readonly ConcurrentQueue<Watch> _due = new();
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private EtcdStatus? _fault;
 
-    /// <summary>The newest watch's memory, which would leak if the stream ended while the watch is made.</summary>
+    /// <summary>
+    /// The newest watch's reservation, which would leak if the stream ended while that watch is being created.
+    /// </summary>
     private Reservation? _creating;
 
-    /// <summary>Whether it is time for what is done now and then: with thousands of watches that is not done at each event.</summary>
+    /// <summary>
+    /// Whether the periodic work is due. With thousands of watches it is too expensive to do for each event.
+    /// </summary>
     private volatile bool _isTime;
     private long _nextId;
     private long? _leaderlessSince;
 
-    /// <summary>The newest revision when the client asked how far all watches are; 0 when it does not wait for that.</summary>
+    /// <summary>
+    /// The newest revision when the client requested progress for all watches; 0 if no such request is pending.
+    /// </summary>
     private long _progressFrom;
 
     /// <summary>Serves the stream until its client leaves or the node stops.</summary>
@@ -93,7 +100,8 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
             api.Get<EtcdMeters>().AddWatches(-_watches.Count);
             _creating?.Dispose();
             _hub.Leave();
-            // Nobody may read from the connection once its next request could come.
+            // Wait for the reading task, because it must not read from the connection once the next request could
+            // arrive.
             await end.CancelAsync();
             await receiving;
             while (_requests.Reader.TryRead(out var unanswered))
@@ -112,8 +120,11 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         Wake();
     }
 
-    /// <summary>Looks from time to time whether the client may still see what it watches: its token may have been revoked, or be for less.</summary>
-    /// <returns>What ends the stream; null when nothing does.</returns>
+    /// <summary>
+    /// Periodically checks that the client may still read what it watches, because its token may have been revoked or
+    /// restricted.
+    /// </summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> RenewAsync()
     {
         if (!_isTime)
@@ -152,7 +163,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         api.Get<EtcdMeters>().AddWatches(-1);
     }
 
-    /// <summary>Why the stream can't go on; null when it can.</summary>
+    /// <summary>The status with which the stream must end; null if it can continue.</summary>
     private EtcdStatus? Over()
     {
         _leaderlessSince = api.Consensus.Leadership.Leader is null ? _leaderlessSince ?? _hub.Time.GetTimestamp() : null;
@@ -170,7 +181,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
 
         if (_requests.Reader.Count > 0)
         {
-            // Events have their turn in between.
+            // Handle the remaining requests in the next round, so that events are sent in between.
             Wake();
         }
 
@@ -223,18 +234,39 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         }
 
         var id = request.WatchId;
-        var refusal = call.RefuseRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null ? _denied
-            : request.StartRevision < 0 ? EtcdStatus.Compacted.Text
-            : _watches.Count >= EtcdLimits.MostWatches ? EtcdStatus.TooManyRequests.Text
-            : !request.RangeEnd.IsEmpty && KeyRanges.Of(request.Key, request.RangeEnd) is { End.IsEmpty: false } keys
-                && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0 ? "mvcc: watcher range is empty"
-            : id != 0 && _watches.ContainsKey(id) ? "mvcc: duplicate watch ID provided on the WatchStream"
-            : null;
+        var refusal = FindCancelReason();
         if (refusal is not null)
         {
             memory.Dispose();
             await RejectAsync(refusal);
             return;
+        }
+
+        string? FindCancelReason()
+        {
+            if (call.RefuseRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null)
+            {
+                return _denied;
+            }
+
+            if (request.StartRevision < 0)
+            {
+                return EtcdStatus.Compacted.Text;
+            }
+
+            if (_watches.Count >= EtcdLimits.MostWatches)
+            {
+                return EtcdStatus.TooManyRequests.Text;
+            }
+
+            if (!request.RangeEnd.IsEmpty
+                && KeyRanges.Of(request.Key, request.RangeEnd) is { End.IsEmpty: false } keys
+                && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0)
+            {
+                return "mvcc: watcher range is empty";
+            }
+
+            return id != 0 && _watches.ContainsKey(id) ? "mvcc: duplicate watch ID provided on the WatchStream" : null;
         }
 
         if (id == 0)
@@ -298,12 +330,13 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
         watch.Rejections = step.Refusal is null ? 0 : watch.Rejections + 1;
         if (step.Refusal is not null)
         {
-            // Other answers have the memory just now. Each try reads events, and thousands of watches may wait.
+            // Other responses hold the memory. Back off, because each attempt reads events and thousands of watches may
+            // be waiting.
             Later(() => MakeDue(watch), Backoff.Of(watch.Rejections - 1, _soon, _maxRetryDelay));
         }
         else if (step.HasMore)
         {
-            // Others have their turn in between.
+            // Queue it again, so that other watches are served in between.
             MakeDue(watch);
         }
     }
@@ -322,11 +355,11 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     {
         if (_progressFrom > 0)
         {
-            // Read first: whatever is of interest up to here is marked by now.
+            // Read this first: every change up to this revision has been marked on its watches by now.
             var reached = _watches.Count == 0 ? api.Store.Applied.Revision : _hub.Reached;
             if (_watches.Values.Any(watch => watch.Start - 1 > api.Store.Applied.Revision))
             {
-                // The answer would count for a watch that begins in the future, too.
+                // Drop the request, because the response would also apply to a watch that starts in the future.
                 _progressFrom = 0;
             }
             else if (reached >= _progressFrom && _watches.Values.All(watch => watch.HasReached(reached)))
@@ -336,7 +369,7 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
             }
             else
             {
-                // The hub wakes nobody for what concerns nobody.
+                // Poll again soon, because the hub sends no wake-up for revisions that no watch is interested in.
                 Later(Wake, _soon);
             }
         }

@@ -3,12 +3,15 @@ using RaftCluster.Node.Api;
 namespace RaftCluster.Node.Etcd.Wire;
 
 /// <summary>
-/// Gives compressed and long messages their turns, equally for each caller. They cost the node far more than their
-/// sender, and a long one holds a thread for up to a second. So together they get one long message at a time.
+/// Queues the decoding of compressed and long messages, fairly among callers. They cost the node far more than their
+/// sender, and a long one holds a thread for up to a second. So the total cost in progress is limited to that of one
+/// long message.
 /// </summary>
 internal sealed class DecodeTurns
 {
-    /// <summary>The cost up to which a message needs no turn. A cost is in bytes of plain protobuf.</summary>
+    /// <summary>
+    /// The cost up to which a message is decoded without queueing. Costs are in bytes of uncompressed protobuf.
+    /// </summary>
     public const int Small = 64 << 10;
 
     /// <summary>The cost of a compressed byte: Deflate's highest ratio.</summary>
@@ -19,9 +22,9 @@ internal sealed class DecodeTurns
 
     private readonly FairQueue<string> _queue = new(GrpcFrames.LongestMessage);
 
-    /// <summary>Decodes a message in its turn.</summary>
-    /// <param name="caller">Who shares the turns.</param>
-    /// <param name="cost">What the message may cost.</param>
+    /// <summary>Waits for a permit, and then decodes a message.</summary>
+    /// <param name="caller">The caller, among whom permits are shared fairly.</param>
+    /// <param name="cost">The message's maximum cost.</param>
     /// <param name="decode">Does the work.</param>
     /// <param name="stop">Ends the wait.</param>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -34,7 +37,7 @@ internal sealed class DecodeTurns
         return decode();
     }
 
-    /// <summary>Decodes short JSON at once, and long JSON in the caller's turn.</summary>
+    /// <summary>Decodes short JSON at once, and queues long JSON.</summary>
     public ValueTask<T> DecodeJsonAsync<T>(string caller, int length, Func<T> decode, CancellationToken stop) =>
         length * OfJson <= Small ? new(decode()) : RunAsync(caller, length * OfJson, decode, stop);
 }

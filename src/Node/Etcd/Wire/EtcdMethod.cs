@@ -6,38 +6,38 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>One method of etcd's services.</summary>
+/// <summary>One method of etcd's services: its handler, the right that it requires, and its audit action.</summary>
 internal abstract class EtcdMethod : RpcMethod
 {
-    /// <summary>Stands for all that there are not.</summary>
+    /// <summary>The placeholder for any method that does not exist.</summary>
     public static readonly EtcdMethod Unknown = new StreamMethod(static (_, _) => new(EtcdStatus.NotCapable)) { Name = "other", Number = 0 };
 
-    /// <summary>What the audit log calls it, if it is for administrators and written there; otherwise null.</summary>
+    /// <summary>Its action name in the audit log; null if it is not audited.</summary>
     public string? Action { get; set; }
 
-    /// <summary>The least right that a client needs for it.</summary>
+    /// <summary>The minimum right that a client needs for it.</summary>
     public Right Needs { get; set; } = Permissions.Administer;
 
     /// <summary>Whether a client needs no token for it.</summary>
     public bool IsOpen => Needs == Permissions.Public;
 
-    /// <summary>Whether a call waits for another client, for as long as that takes.</summary>
+    /// <summary>Whether a call may wait indefinitely for another client.</summary>
     public bool Waits { get; init; }
 
     /// <summary>Whether its calls may stay open for long. Such a method needs a case in <c>chaos flood</c>.</summary>
     public bool StaysOpen => IsStream || Waits;
 
-    /// <summary>Whether it shows that a client keeps revisions or leases.</summary>
+    /// <summary>Whether it indicates a client that relies on revisions or leases.</summary>
     public bool ShowsUse { get; set; }
 
-    /// <summary>Answers a call.</summary>
-    /// <param name="call">Its circumstances.</param>
+    /// <summary>Handles a call.</summary>
+    /// <param name="call">The call's context.</param>
     /// <param name="stream">Its messages.</param>
-    /// <returns>How it ended, with the one message that is still to be written, if any.</returns>
+    /// <returns>Its status, with the message that is still to be written, if any.</returns>
     public abstract ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream);
 }
 
-/// <summary>A method with one request and one answer.</summary>
+/// <summary>A method with one request and one response.</summary>
 internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer) : EtcdMethod
     where T : class, IMessage<T>
 {
@@ -72,7 +72,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     }
 }
 
-/// <summary>A method whose client and node send messages as they like.</summary>
+/// <summary>A method whose client or server may send any number of messages.</summary>
 internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdStatus>> answer) : EtcdMethod
 {
     /// <inheritdoc/>

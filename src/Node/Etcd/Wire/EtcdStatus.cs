@@ -2,7 +2,9 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>How a call ended. Clients compare the code and the text, so both are etcd's own.</summary>
+/// <summary>
+/// The gRPC status that ends a call. Clients compare both the code and the text, so the constants match etcd's exactly.
+/// </summary>
 /// <param name="Code">The code.</param>
 /// <param name="Text">The text; empty for success.</param>
 internal sealed record EtcdStatus(StatusCode Code, string Text)
@@ -66,20 +68,22 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     public static readonly EtcdStatus BadTransferee = new(StatusCode.FailedPrecondition, "etcdserver: bad leader transferee");
 
     /// <summary>
-    /// A write is done, and what it shows can't be read any more. To a client its outcome is unknown.
+    /// The write was applied, but the rows for its response can no longer be read. The client must treat the outcome as
+    /// unknown.
     /// </summary>
     public static readonly EtcdStatus AnswerLost = new(
         StatusCode.Unknown,
         "raftcluster: the request was done, but its answer is lost: memory was short, or history was compacted");
 
     /// <summary>
-    /// The leader's answer, when the call went there and succeeded. It ends the call here as a refusal does.
+    /// The leader's response, if the call was forwarded and succeeded. Such a status ends local handling, as a
+    /// rejection does.
     /// </summary>
     public Google.Protobuf.IMessage? Answer { get; init; }
 
-    /// <summary>Whether one log entry may not read or change so much. Nothing was done.</summary>
+    /// <summary>Whether the request reads or changes too much for one log entry. Nothing was applied.</summary>
     public bool IsTooMuchForEntry { get; init; }
 
-    /// <summary>A call that this product answers another way, and says which.</summary>
+    /// <summary>The status for a feature that is not supported. The text says what to do instead.</summary>
     public static EtcdStatus Unsupported(string instead) => new(StatusCode.Unimplemented, instead);
 }

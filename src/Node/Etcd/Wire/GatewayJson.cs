@@ -6,7 +6,7 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>Messages as the JSON gateway has them.</summary>
+/// <summary>Formats and parses protobuf messages in the format of etcd's JSON gateway.</summary>
 internal static class GatewayJson
 {
     private static readonly JsonFormatter _formatter = new(

@@ -8,43 +8,45 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>The memory for the message that a call has received last.</summary>
+/// <summary>Accounts for the memory and decoding cost of the message that a call has received last.</summary>
 internal interface IMessageMemory
 {
-    /// <summary>Reserves for a message in place of the one before; false when the budget has nothing for it.</summary>
+    /// <summary>
+    /// Reserves memory for a message, replacing the previous reservation; false if the budget rejects it.
+    /// </summary>
     bool TryHold(int length);
 
-    /// <summary>So many more bytes have left the stream.</summary>
+    /// <summary>Records that this many more bytes were consumed from the stream.</summary>
     void CountConsumed(long bytes);
 
-    /// <summary>Decodes a message in the caller's turn among the <see cref="DecodeTurns"/>.</summary>
+    /// <summary>Decodes a message when <see cref="DecodeTurns"/> permits it.</summary>
     ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop);
 }
 
 /// <summary>
-/// Messages on a gRPC stream, each behind <c>compressed:u8, length:u32 (big-endian)</c>.
+/// Reads and writes the messages of a gRPC stream. Each has the prefix <c>compressed:u8, length:u32 (big-endian)</c>.
 /// </summary>
 internal static class GrpcFrames
 {
-    /// <summary>What a message may have beyond the limit for requests, as in etcd.</summary>
+    /// <summary>How many bytes a message may have beyond the limit for requests, as in etcd.</summary>
     public const int Overhead = 512 << 10;
 
-    /// <summary>The longest message that is taken by default.</summary>
+    /// <summary>The default maximum length of a message.</summary>
     public const int LongestMessage = NodeOptions.UsualEtcdMaxRequest + Overhead;
 
-    /// <summary>The length of what stands before a message.</summary>
+    /// <summary>The length of a message's prefix.</summary>
     public const int PrefixLength = 5;
 
     private const string Gzip = "gzip";
 
     /// <summary>Reads the next message.</summary>
     /// <param name="input">The stream.</param>
-    /// <param name="parser">Reads the message.</param>
-    /// <param name="encoding">How the client says that it compresses messages; empty for not at all.</param>
+    /// <param name="parser">Parses the message.</param>
+    /// <param name="encoding">The compression that the client has declared; empty for none.</param>
     /// <param name="memory">Holds the message's memory until the next one is read.</param>
     /// <param name="stop">Ends the wait.</param>
-    /// <param name="longest">The longest message, also once it is decompressed.</param>
-    /// <returns>The message, null at the end of the stream; or what is wrong with what came.</returns>
+    /// <param name="longest">The maximum length of a message, also after decompression.</param>
+    /// <returns>The message or the error. Both are null at the end of the stream.</returns>
     public static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
         PipeReader input, MessageParser<T> parser, string encoding, IMessageMemory memory, CancellationToken stop,
         int longest = LongestMessage)
@@ -130,7 +132,7 @@ internal static class GrpcFrames
         return length;
     }
 
-    /// <summary>Writes what stands before a message that follows in parts.</summary>
+    /// <summary>Writes the prefix of a message whose body follows in chunks.</summary>
     public static void WritePrefix(IBufferWriter<byte> output, int length)
     {
         var prefix = output.GetSpan(PrefixLength);
@@ -156,7 +158,7 @@ internal static class GrpcFrames
 
     private static readonly EtcdStatus _torn = new(StatusCode.Internal, "grpc: the stream ended within a message");
 
-    /// <summary>Waits for the rest of a message, whose memory is reserved, and not for ever.</summary>
+    /// <summary>Waits, with a timeout, for the rest of a message whose memory is reserved.</summary>
     private static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadRestAsync<T>(
         PipeReader input, MessageParser<T> parser, int length, int longest, IMessageMemory memory,
         CancellationToken stop)
@@ -189,14 +191,20 @@ internal static class GrpcFrames
         }
     }
 
-    private static EtcdStatus? Refuse(bool isCompressed, uint length, string encoding, int longest) =>
-        isCompressed && encoding != Gzip ? encoding is "" or "identity"
-            ? new EtcdStatus(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding")
-            : new EtcdStatus(StatusCode.Unimplemented, $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"")
-        : length > longest
+    private static EtcdStatus? Refuse(bool isCompressed, uint length, string encoding, int longest)
+    {
+        if (isCompressed && encoding != Gzip)
+        {
+            return encoding is "" or "identity"
+                ? new EtcdStatus(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding")
+                : new EtcdStatus(StatusCode.Unimplemented, $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"");
+        }
+
+        return length > longest
             ? new EtcdStatus(
                 StatusCode.ResourceExhausted, $"grpc: received message larger than max ({length} vs. {longest})")
-        : null;
+            : null;
+    }
 
     private static ValueTask<(T? Message, EtcdStatus? Fault)> TakeAsync<T>(
         PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
@@ -254,7 +262,10 @@ internal static class GrpcFrames
         }
     }
 
-    /// <summary>Stops at the limit: a short message can stand for a thousand times its length.</summary>
+    /// <summary>
+    /// Decompresses and parses a message. It stops at the limit, because a short message can expand to a thousand times
+    /// its length.
+    /// </summary>
     private static (T? Message, EtcdStatus? Fault) Decompress<T>(
         in ReadOnlySequence<byte> body, MessageParser<T> parser, int longest, IMessageMemory memory)
         where T : class, IMessage<T>
@@ -285,7 +296,8 @@ internal static class GrpcFrames
     }
 
     /// <summary>
-    /// A message is charged by its length on the wire. Its unknown fields would be kept, at up to a hundred times that.
+    /// Caches a parser that drops unknown fields. A message is charged by its length on the wire, and retained unknown
+    /// fields could take a hundred times that.
     /// </summary>
     private static class KnownFields<T>
         where T : class, IMessage<T>

@@ -11,21 +11,25 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>A gRPC call over HTTP/2 (its protocol: grpc/grpc, doc/PROTOCOL-HTTP2.md).</summary>
+/// <summary>
+/// The server side of one gRPC call over HTTP/2: its messages, deadline and status (grpc/grpc, doc/PROTOCOL-HTTP2.md).
+/// </summary>
 /// <param name="http">The request.</param>
-/// <param name="bodies">Has the budget for long messages.</param>
-/// <param name="turns">Has the turns for compressed and long messages.</param>
-/// <param name="longest">The longest message that is taken.</param>
+/// <param name="bodies">Provides the budget for long messages.</param>
+/// <param name="turns">Queues the decoding of compressed and long messages.</param>
+/// <param name="longest">The maximum length of a message.</param>
 internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTurns turns, int longest)
     : IEtcdStream, IMessageMemory
 {
-    /// <summary>The media type of requests and answers; a request may add the messages' encoding behind a plus.</summary>
+    /// <summary>
+    /// The media type of requests and responses. A request may append the messages' encoding after a plus sign.
+    /// </summary>
     public const string ContentType = "application/grpc";
 
     /// <summary>The header with the client's deadline.</summary>
     public const string Timeout = "grpc-timeout";
 
-    /// <summary>An answer up to this length the server takes at once, in bytes.</summary>
+    /// <summary>Kestrel accepts a response of up to this many bytes without waiting for the client.</summary>
     private const int MostHeld = 64 << 10;
 
     private const string Status = "grpc-status";
@@ -36,18 +40,20 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     private Reservation? _message;
     private long _consumed;
 
-    /// <summary>Tells whose share of the budget its messages count against.</summary>
+    /// <summary>Identifies the owner whose share of the budget its messages count against.</summary>
     public RequestContext? Call { get; init; }
 
     /// <summary>Whether a request is a gRPC call.</summary>
     public static bool Is(HttpRequest request) =>
         request.ContentType is { } type
         && type.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
-        // The type may end with the messages' encoding. Any other ending is another protocol, as that of browsers.
+        // The type may end with the messages' encoding. Any other suffix is another protocol, such as gRPC-Web.
         && (type.Length == ContentType.Length || type[ContentType.Length] is '+' or ';')
         && HttpMethods.IsPost(request.Method);
 
-    /// <summary>Prepares the connection for a call that may last, and be silent, for as long as it likes.</summary>
+    /// <summary>
+    /// Lifts Kestrel's limits on body size and data rate, because a call may stay open and silent indefinitely.
+    /// </summary>
     public void Begin()
     {
         if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
@@ -141,7 +147,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
         }
     }
 
-    /// <summary>Writes the one answer of a call. It goes out with the call's end, unless it is long: then its client has to take it in time.</summary>
+    /// <summary>
+    /// Writes the response of a unary call. A short one is sent with the call's end. A long one is flushed now, and its
+    /// client must read it in time.
+    /// </summary>
     public async ValueTask WriteAnswerAsync(IMessage message)
     {
         var length = Write(message);
@@ -169,7 +178,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
     /// <param name="hasMessage">Whether a message was written.</param>
     public void End(EtcdStatus status, bool hasMessage)
     {
-        // Without a message the answer consists of headers alone, which say it all.
+        // Without a message, the status goes into the headers and there are no trailers.
         if (!hasMessage && !http.Response.HasStarted)
         {
             http.Response.Headers[Status] = Number(status.Code);
@@ -188,10 +197,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
         }
     }
 
-    /// <summary>Reads how long the client waits: at most eight digits and a unit.</summary>
+    /// <summary>Parses the client's timeout: at most eight digits and a unit.</summary>
     /// <param name="headers">The request's headers.</param>
-    /// <param name="wait">The time; null when the client does not say.</param>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <param name="wait">The timeout; null if the client sent none.</param>
+    /// <returns>The error; null if the header is valid or absent.</returns>
     public static EtcdStatus? ReadTimeout(IHeaderDictionary headers, out TimeSpan? wait)
     {
         wait = null;
@@ -218,16 +227,16 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
         return wait is null ? new EtcdStatus(StatusCode.Internal, $"malformed {Timeout}: {text}") : null;
     }
 
-    /// <summary>A deadline as the header has it.</summary>
+    /// <summary>Formats a timeout for the header.</summary>
     public static string ShowTimeout(TimeSpan wait) => string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
 
-    /// <summary>Refuses a call for a reason that holds for every request of the port.</summary>
+    /// <summary>Rejects a call with a problem of the HTTP layer, which applies to every request on the port.</summary>
     public static void Refuse(HttpContext http, Problem problem)
     {
         http.Response.ContentType = ContentType;
         if (problem.Code == ProblemCode.Overloaded)
         {
-            // etcd's clients know this one, and that nothing was done.
+            // etcd's clients recognize this status, and know that nothing was applied.
             http.Response.Headers[Status] = Number(EtcdStatus.TooManyRequests.Code);
             http.Response.Headers[Message] = Encode(EtcdStatus.TooManyRequests.Text);
             return;
@@ -241,14 +250,14 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
             StatusCodes.Status408RequestTimeout => StatusCode.DeadlineExceeded,
             StatusCodes.Status413PayloadTooLarge or StatusCodes.Status414UriTooLong => StatusCode.ResourceExhausted,
             StatusCodes.Status503ServiceUnavailable => StatusCode.Unavailable,
-            // What became of it, nobody knows.
+            // The outcome is unknown.
             _ => StatusCode.Unknown,
         };
         http.Response.Headers[Status] = Number(code);
         http.Response.Headers[Message] = Encode($"raftcluster: {problem.Detail}");
     }
 
-    /// <summary>How a call to another node ended.</summary>
+    /// <summary>Reads the status of a call to another node.</summary>
     public static EtcdStatus ReadStatus(HttpResponseMessage answer)
     {
         var code = Find(Status);

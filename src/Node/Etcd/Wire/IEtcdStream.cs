@@ -2,31 +2,39 @@ using Google.Protobuf;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>The messages of one call in both directions, by gRPC or as JSON.</summary>
+/// <summary>
+/// The messages of one etcd call in both directions. It hides whether they travel by gRPC, as JSON over HTTP, or over a
+/// WebSocket.
+/// </summary>
 internal interface IEtcdStream
 {
     /// <summary>Reads the client's next message.</summary>
-    /// <param name="parser">Reads it.</param>
-    /// <param name="stop">Ends the wait for it; by itself that ends when the client is gone.</param>
-    /// <returns>The message, null when the client sends no more; or what is wrong with what came.</returns>
+    /// <param name="parser">Parses the message.</param>
+    /// <param name="stop">Cancels the wait. By default the wait ends when the client is gone.</param>
+    /// <returns>The message or the error. Both are null when the client has finished sending.</returns>
     ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
         where T : class, IMessage<T>;
 
-    /// <summary>Reads the client's only message without a wait.</summary>
-    /// <returns>As <see cref="ReadAsync"/>; null, and nothing was read, unless the message and the end of the client's side are there.</returns>
+    /// <summary>Reads the client's only message without waiting.</summary>
+    /// <returns>
+    /// As <see cref="ReadAsync"/>. Null, with nothing consumed, unless both the message and the end of the client's
+    /// stream have arrived.
+    /// </returns>
     (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
         where T : class, IMessage<T>;
 
-    /// <summary>Waits until the client has ended its side. An answer before that would end the call in its middle.</summary>
+    /// <summary>Waits until the client has finished sending. An earlier response would cut the call off.</summary>
     ValueTask EndReadingAsync(CancellationToken stop);
 
-    /// <summary>Writes a message, and waits until the connection has taken it.</summary>
+    /// <summary>Writes a message, and waits until the connection has accepted it.</summary>
     ValueTask WriteAsync(IMessage message);
 
-    /// <summary>Ends the call in its middle if its client has taken nothing for so long.</summary>
+    /// <summary>Aborts the call if a write has been blocked for this long.</summary>
     void AbortIfStalled(TimeSpan limit);
 
-    /// <summary>Ends the call once its client has read nothing for too long, until the result is disposed.</summary>
+    /// <summary>
+    /// Starts a timer that aborts the call when its client has read nothing for too long. Dispose the timer to stop it.
+    /// </summary>
     ITimer AbortWhenStalled(TimeProvider time)
     {
         var period = TimeSpan.FromSeconds(10);

@@ -10,14 +10,14 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Etcd.Wire;
 
 /// <summary>
-/// A call by the JSON gateway: names as in the protocol's definition, numbers of 64 bits as texts, bytes in base64. A method that
-/// streams answers with lines of <c>{"result":…}</c>.
+/// One call through etcd's JSON gateway. Fields have their protobuf names, 64-bit numbers are strings, and bytes are
+/// base64. A streaming method responds with lines of <c>{"result":…}</c>.
 /// </summary>
 /// <param name="http">The request.</param>
-/// <param name="room">The memory for bodies.</param>
-/// <param name="turns">Has the turns for long messages.</param>
+/// <param name="room">Receives the body within its budget.</param>
+/// <param name="turns">Queues the decoding of long messages.</param>
 /// <param name="isStream">Whether the method streams.</param>
-/// <param name="longest">The longest message that is taken, before it is in base64.</param>
+/// <param name="longest">The maximum length of a message, before base64 encoding.</param>
 internal sealed class JsonStream(
     HttpContext http, BodyReceiver room, DecodeTurns turns, bool isStream, int longest = GrpcFrames.LongestMessage)
     : IEtcdStream
@@ -25,7 +25,7 @@ internal sealed class JsonStream(
     private readonly Stall _stall = new();
     private ReadOnlyMemory<byte>? _rest;
 
-    /// <summary>Tells whose share of the budget its body counts against.</summary>
+    /// <summary>Identifies the owner whose share of the budget its body counts against.</summary>
     public RequestContext? Call { get; init; }
 
     /// <inheritdoc/>
@@ -66,7 +66,7 @@ internal sealed class JsonStream(
         var bytes = Encoding.UTF8.GetBytes(isStream ? $"{{\"result\":{text}}}\n" : text);
         if (!isStream)
         {
-            // Without a length, the answer's end would take a second write to the socket.
+            // Without a length, the response's end would take a second write to the socket.
             http.Response.ContentLength = bytes.Length;
         }
 
@@ -85,7 +85,7 @@ internal sealed class JsonStream(
         }
     }
 
-    /// <summary>Ends the call with a refusal.</summary>
+    /// <summary>Ends the call with a rejection.</summary>
     public void Refuse(EtcdStatus status)
     {
         var response = http.Response;
@@ -98,7 +98,7 @@ internal sealed class JsonStream(
         response.BodyWriter.Write(Format(status, isStream).Span);
     }
 
-    /// <summary>A status as the gateway writes it.</summary>
+    /// <summary>Formats a status as the gateway does.</summary>
     public static ReadOnlyMemory<byte> Format(EtcdStatus status, bool isStream)
     {
         var body = new ArrayBufferWriter<byte>(256);
@@ -126,7 +126,7 @@ internal sealed class JsonStream(
         return body.WrittenMemory;
     }
 
-    /// <summary>Receives the body, unless it is longer than any request that is taken.</summary>
+    /// <summary>Receives the body, unless it exceeds the maximum length.</summary>
     private async ValueTask<EtcdStatus?> ReceiveAsync(CancellationToken stop)
     {
         var (receipt, body) = await room.ReceiveAsync(http, Call?.BudgetOwner, longest / 3 * 4, stop);
@@ -147,7 +147,10 @@ internal sealed class JsonStream(
         return null;
     }
 
-    /// <summary>Takes the first of some JSON messages. Neither a message nor a fault means that none is left.</summary>
+    /// <summary>
+    /// Parses the first of several JSON messages, and removes it from <paramref name="rest"/>. If both results are
+    /// null, none is left.
+    /// </summary>
     public static (T? Message, EtcdStatus? Fault) ParseNext<T>(ref ReadOnlyMemory<byte> rest, MessageParser<T> parser)
         where T : class, IMessage<T>
     {

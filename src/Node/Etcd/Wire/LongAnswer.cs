@@ -5,7 +5,7 @@ using RaftCluster.Node.Etcd.Messages;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>Sends one <see cref="RangeResponse"/> in parts, so that it is never in memory as a whole.</summary>
+/// <summary>Sends one <see cref="RangeResponse"/> in chunks, so that it is never in memory as a whole.</summary>
 internal sealed class LongAnswer : IDisposable
 {
     private readonly HttpContext _http;
@@ -14,7 +14,9 @@ internal sealed class LongAnswer : IDisposable
     private bool _hasRows;
 
     /// <param name="http">The request.</param>
-    /// <param name="length">The length of all parts as protobuf, which reads parts in a row as one message.</param>
+    /// <param name="length">
+    /// The total length of the chunks as protobuf, which parses concatenated chunks as one message.
+    /// </param>
     public LongAnswer(HttpContext http, int length)
     {
         (_http, _isJson) = (http, !GrpcStream.Is(http.Request));
@@ -31,7 +33,7 @@ internal sealed class LongAnswer : IDisposable
         }
     }
 
-    /// <summary>Sends a part. The last one has the header, and the others have only rows.</summary>
+    /// <summary>Sends a chunk. The last one has the header, and the others have only rows.</summary>
     /// <returns>False when the client took too long, or is gone.</returns>
     public async ValueTask<bool> WriteAsync(RangeResponse part)
     {

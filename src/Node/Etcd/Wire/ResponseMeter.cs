@@ -5,7 +5,7 @@ using RaftCluster.Node.Rpc;
 
 namespace RaftCluster.Node.Etcd.Wire;
 
-/// <summary>Counts the rows of one response as it grows, and reserves their memory. For one task.</summary>
+/// <summary>Counts the rows of one etcd response as it grows, and reserves their memory. Not thread-safe.</summary>
 /// <param name="memory">An empty reservation of the budget for responses.</param>
 /// <param name="isJson">Whether the response goes out by the gateway.</param>
 internal sealed class ResponseMeter(Reservation memory, bool isJson)
@@ -16,11 +16,12 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// <summary>What the objects of a row cost besides its key and value.</summary>
     public const int RowCost = 160;
 
-    /// <summary>A long response reserves in such steps, not for each row.</summary>
+    /// <summary>The reservation of a long response grows in steps of this size, rather than for each row.</summary>
     private const int Step = 256 << 10;
 
     /// <summary>
-    /// A response is in memory as rows and as bytes to send; the gateway has it as base64 in UTF-16, too.
+    /// How many times its size a response takes in memory: as rows and as bytes to send, and for the gateway also as
+    /// base64 in UTF-16.
     /// </summary>
     private readonly int _copies = isJson ? 8 : 2;
 
@@ -31,11 +32,11 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// <summary>Whether it has reserved something.</summary>
     public bool HasRoom => memory.Amount > 0;
 
-    /// <summary>What a row counts as.</summary>
+    /// <summary>The number of bytes that a row is charged.</summary>
     public static long SizeOf(KeyValue row) => RowCost + row.Key.Length + row.Value.Length;
 
     /// <summary>Counts bytes that the response is about to keep.</summary>
-    /// <returns>Why it may not keep them; null when it may.</returns>
+    /// <returns>The rejection; null if the bytes are granted.</returns>
     public EtcdStatus? Spend(long bytes)
     {
         var size = _spent + bytes;
@@ -48,17 +49,17 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         return null;
     }
 
-    /// <summary>Forgets what was counted, and keeps the memory for what comes next.</summary>
+    /// <summary>Resets the count, and keeps the reservation for what comes next.</summary>
     public void Restart() => _spent = 0;
 
-    /// <summary>Gives the memory back, and waits until it gets as much as was rejected last.</summary>
+    /// <summary>Releases the memory, and waits for the amount that was last rejected.</summary>
     public ValueTask WaitAsync(CancellationToken stop)
     {
         Release();
         return memory.ResizeAsync(_wanted, stop);
     }
 
-    /// <summary>Gives the memory back.</summary>
+    /// <summary>Releases the memory.</summary>
     public void Release()
     {
         memory.Dispose();
@@ -67,7 +68,8 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
 
     private EtcdStatus? Reserve(long size)
     {
-        // A short response counts as a small reservation whatever its copies, so large ones never keep it out.
+        // A short response counts as a small reservation regardless of its copies, so that large ones never keep it
+        // out.
         if (size <= MemoryBudget.Small)
         {
             _wanted = MemoryBudget.Small;

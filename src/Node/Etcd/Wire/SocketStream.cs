@@ -37,13 +37,15 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         _turns = turns;
         _maximumLength = maximumLength;
 
-        // The call ends with its socket, also when the client closes that in good order.
+        // The call ends with its socket, even if the client closes it cleanly.
         _gone = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         call.Http.RequestAborted = _gone.Token;
         _receiving = BackgroundTasks.RunJobAsync("gateway socket", ReceiveAsync, call.Http.Abort);
     }
 
-    /// <summary>Answers the handshake. A browser sends its token as the subprotocols <c>Bearer, TOKEN</c>.</summary>
+    /// <summary>
+    /// Accepts the WebSocket handshake. A browser sends its token as the subprotocols <c>Bearer, TOKEN</c>.
+    /// </summary>
     public static async Task<SocketStream> AcceptAsync(Call call, DecodeTurns turns, int maximumLength)
     {
         var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
@@ -107,7 +109,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         }
     }
 
-    /// <summary>Tells the client how the call has ended, and closes the socket.</summary>
+    /// <summary>Sends the call's final status, and closes the socket.</summary>
     public async Task CloseAsync(EtcdStatus status)
     {
         using var timeout = new CancellationTokenSource(_closeTimeout, _call.Api.Time);
@@ -124,7 +126,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         }
         catch (Exception gone) when (EditorSocket.IsGone(gone))
         {
-            // Nobody is there to be told.
+            // The client is gone, so there is nobody to notify.
         }
     }
 
@@ -165,7 +167,9 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         _stall.End();
     }
 
-    /// <summary>Receives all the time, because only that notices a client's end and its answers to pings.</summary>
+    /// <summary>
+    /// Receives continuously, because a client's close and its responses to pings are noticed only while receiving.
+    /// </summary>
     private async Task ReceiveAsync()
     {
         Reservation? memory = null;
@@ -190,7 +194,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         }
         catch (Exception gone) when (EditorSocket.IsGone(gone))
         {
-            // The call learns of it below.
+            // The finally block cancels the call.
         }
         finally
         {
@@ -219,7 +223,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
                 return buffer.AsMemory(0, length);
             }
 
-            // A message that has begun holds memory, so it must go on.
+            // A partly received message holds memory, so the client must keep sending.
             timeout.CancelAfter(EtcdLimits.LongestStall);
             if (length == buffer.Length)
             {

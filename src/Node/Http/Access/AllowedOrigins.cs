@@ -11,15 +11,15 @@ internal sealed class AllowedOrigins
     private AllowedOrigins(IEnumerable<string> origins) =>
         _origins = origins.ToFrozenSet(StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Those of a node; null when it allows none.</summary>
+    /// <summary>The allowed origins of a node; null when it allows none.</summary>
     public static AllowedOrigins? Of(NodeOptions options) =>
         options.AllowedOrigins.IsEmpty ? null : new(options.AllowedOrigins);
 
-    /// <summary>Whether <see cref="Admit"/> found a request to be of such a page.</summary>
+    /// <summary>Whether <see cref="Admit"/> found that a request comes from an allowed origin.</summary>
     public static bool HasAdmitted(HttpRequest request) =>
         request.Headers.Origin.Count > 0 && request.HttpContext.Features.Get<AllowedOrigins>() is not null;
 
-    /// <summary>Whether a browser asks what an admitted page may send. It shows no token then.</summary>
+    /// <summary>Whether a request is the CORS preflight of an allowed origin, which carries no token.</summary>
     public static bool IsPreflight(HttpRequest request) =>
         HttpMethods.IsOptions(request.Method)
         && request.Headers.AccessControlRequestMethod.Count > 0
@@ -46,7 +46,10 @@ internal sealed class AllowedOrigins
         return default;
     }
 
-    /// <summary>Notes whether a request is of an allowed page, and lets that page read the answer.</summary>
+    /// <summary>
+    /// Records whether a request comes from an allowed origin, and adds the headers that let its page read the
+    /// response.
+    /// </summary>
     public void Admit(HttpContext http)
     {
         var headers = http.Request.Headers;
@@ -55,7 +58,7 @@ internal sealed class AllowedOrigins
             http.Features.Set(this);
         }
 
-        // Only then, because a refusal clears the headers that were set before it.
+        // The headers are set as late as possible, because a rejection clears those that were set before it.
         http.Response.OnStarting(static state => SetHeaders((HttpContext)state), http);
     }
 

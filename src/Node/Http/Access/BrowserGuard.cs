@@ -5,41 +5,48 @@ using RaftCluster.Node.Configuration;
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary>
-/// Keeps other sites' pages away from a node that asks nobody for a token. A browser lets any page send requests to this machine, and
-/// a page whose own name leads here for a moment (DNS rebinding) read the answers, too. Every request passes here first, whatever it speaks.
+/// Blocks requests from other sites' web pages to a node that requires no tokens. A browser lets any page send requests
+/// to this machine, and a page whose name briefly resolves to it (DNS rebinding) can read the responses too. So the
+/// guard checks <c>Host</c>, and then <c>Sec-Fetch-Site</c> or <c>Origin</c>. Every request passes here first, in any
+/// protocol.
 /// </summary>
-/// <param name="isLocal">Whether the node listens on loopback alone: then it knows all names by which it can be meant.</param>
-/// <param name="stated">The names that were stated besides; <c>*</c> stands for all.</param>
-/// <param name="members">The members' addresses as they are now.</param>
+/// <param name="isLocal">
+/// Whether the node listens only on loopback, and so knows all names by which it can be reached.
+/// </param>
+/// <param name="stated">Further host names from the options; <c>*</c> allows all.</param>
+/// <param name="members">Returns the members' current addresses.</param>
 internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> stated, Func<IEnumerable<Uri>> members)
 {
     private const string Site = "Sec-Fetch-Site";
 
     private static readonly string[] _own = [Dns.GetHostName(), Dns.GetHostName() + ".local"];
 
-    /// <summary>Zones in which nobody can register a name: what is in them was named by this machine, or by what runs its containers.</summary>
+    /// <summary>
+    /// Zones in which no name can be registered. Their names are assigned by this machine or by its container runtime.
+    /// </summary>
     private static readonly string[] _private = [".localhost", ".internal"];
 
     private readonly bool _isAnyHost = !isLocal || stated.Contains("*");
 
-    /// <summary>The host that was found to be sound last, as it came: mostly all requests have the same.</summary>
+    /// <summary>The last host that was accepted. It is cached because most requests have the same.</summary>
     private string? _sound;
 
     /// <summary>
-    /// The guard of a node; null when it asks for tokens, which no page of another site has. A certificate the browser shows for any page.
+    /// The guard of a node; null if the node accepts only tokens, which another site's page does not have. Client
+    /// certificates need a guard, because a browser presents them for any page.
     /// </summary>
     public static BrowserGuard? Of(NodeOptions options, Func<IEnumerable<Uri>> members) => options.Security switch
     {
         { Admins: null } => new BrowserGuard(IPAddress.IsLoopback(options.HttpEndPoint.Address), options.HttpHosts, () => members().Append(options.Http)),
-        // Behind TLS a name that was led here is not the certificate's.
+        // With TLS, DNS rebinding fails because the name does not match the certificate.
         { Certificates.Clients: not null } => new BrowserGuard(isLocal: false, options.HttpHosts, members) { IsForCertificates = true },
         _ => null,
     };
 
-    /// <summary>Whether it is only for who is known by a certificate.</summary>
+    /// <summary>Whether it checks only callers that authenticate with a certificate.</summary>
     private bool IsForCertificates { get; init; }
 
-    /// <summary>Why a request is not answered; null when it is.</summary>
+    /// <summary>Returns the error for a request that must be blocked; otherwise null.</summary>
     public Problem? Refuse(HttpRequest request)
     {
         var headers = request.Headers;
@@ -68,7 +75,7 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
             return null;
         }
 
-        // A browser that says how page and node stand to each other can't be made to say it wrongly by the page.
+        // The browser sets Sec-Fetch-Site itself, and a page can't forge it.
         if (headers.TryGetValue(Site, out var site))
         {
             return site.ToString() is "same-origin" or "none" || IsOpenedByItself(request) ? null : Foreign(Site, headers.Origin.ToString());
@@ -79,16 +86,18 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
             : Foreign("Origin", headers.Origin.ToString());
     }
 
-    /// <summary>Refuses a WebSocket of another site's page, also with a token: CORS does not cover sockets.</summary>
+    /// <summary>Rejects a WebSocket of another site's page, also with a token: CORS does not cover sockets.</summary>
     public static Problem? RefuseSocket(HttpRequest request, IReadOnlyCollection<string> stated) =>
         request.Headers.Origin.Count == 0 || AllowedOrigins.HasAdmitted(request) || IsOwn(request.Headers, stated)
             ? null
             : new(ProblemCode.ForeignOrigin, "the page's origin is not among the node's --allow-origin", "Origin");
 
-    /// <summary>What the option is called that names more hosts.</summary>
+    /// <summary>The name of the option that allows more hosts.</summary>
     public const string OptionName = "http-hosts";
 
-    /// <summary>Whether somebody followed a link, as one to the console: the page that has it sees nothing of what comes.</summary>
+    /// <summary>
+    /// Whether the user followed a link, for example to the console. The linking page can't see the response.
+    /// </summary>
     private static bool IsOpenedByItself(HttpRequest request) =>
         HttpMethods.IsGet(request.Method)
         && request.Headers["Sec-Fetch-Mode"] == "navigate"
@@ -100,22 +109,22 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> sta
         + "--allow-origin, and sends no token; nothing was done",
         field);
 
-    /// <summary>Whether a page is of this node, as its browser or a proxy on the way calls it.</summary>
+    /// <summary>Whether a page's origin is this node, as the browser or a proxy names it.</summary>
     private static bool IsOwn(IHeaderDictionary headers, IReadOnlyCollection<string> stated) =>
         Uri.TryCreate(headers.Origin.ToString(), UriKind.Absolute, out var page)
         && (page.Authority.Equals(Without(headers.Host.ToString(), page), StringComparison.OrdinalIgnoreCase)
             || page.Authority.Equals(Without(headers["X-Forwarded-Host"].ToString(), page), StringComparison.OrdinalIgnoreCase)
             || stated.Contains(page.IdnHost, StringComparer.OrdinalIgnoreCase));
 
-    /// <summary>A host without the port that its scheme has anyway.</summary>
+    /// <summary>Removes the scheme's default port from a host.</summary>
     private static string Without(string host, Uri page) =>
         page.IsDefaultPort && host.EndsWith($":{page.Port}", StringComparison.Ordinal) ? host[..host.LastIndexOf(':')] : host;
 
     private static string NameOf(string host) => new HostString(host).Host.TrimEnd('.');
 
     /// <summary>
-    /// Whether a name can only mean this node. An address always does: what leads elsewhere first and then here is a name. So does a name
-    /// without a dot, as localhost or a container's: nobody can register one.
+    /// Whether a name can only mean this node. An IP address always does, because only names can be rebound. So does a
+    /// name without a dot, such as localhost or a container's, because it can't be registered.
     /// </summary>
     private bool IsKnown(string name) =>
         !name.Contains('.', StringComparison.Ordinal)

@@ -6,22 +6,23 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary>
-/// Refuses a limited token by the request's target alone: before the body is read, and before the token hears what else is wrong.
-/// Passing here grants nothing, because <c>Api</c> checks the parsed request. Malformed keys are let through: the handler refuses them.
+/// Rejects a limited token by the request's URL alone, before the body is read and before any other error is revealed.
+/// Passing here grants nothing, because <c>Api</c> checks the parsed request again. Malformed keys are let through for
+/// the handler to reject.
 /// </summary>
 internal static class EarlyRefusal
 {
-    /// <summary>Of a table's definition.</summary>
+    /// <summary>Checks a request for a table's definition.</summary>
     public static Problem? OfTable(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is not null ? null : RequestAccess.OfTable(caller, table);
 
-    /// <summary>Of one row.</summary>
+    /// <summary>Checks a request for one row.</summary>
     public static Problem? OfRow(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is null && Routes.ReadKey(call, out var key) is null
             ? RequestAccess.OfRow(call, caller, table, key, LeaseNamed(call))
             : null;
 
-    /// <summary>Of the rows of a range, or of a new row whose key nobody knows yet.</summary>
+    /// <summary>Checks a request for a range, or for a new row whose key is not known yet.</summary>
     public static Problem? OfRows(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is null
         && QueryParameters.Read(call.Target.Query, out var query) is null
@@ -29,12 +30,12 @@ internal static class EarlyRefusal
             ? RequestAccess.OfRows(call, caller, table, HttpMethods.IsPost(call.Method) ? KeyRange.All : range, LeaseNamed(call))
             : null;
 
-    /// <summary>Of the changes that a feed shows.</summary>
+    /// <summary>Checks the changes that a feed would send.</summary>
     public static Problem? OfFeed(Call call, Caller caller) =>
         QueryParameters.Read(call.Target.Query, out var query) is not null ? null
         : RequestAccess.OfFeed(caller, query.Take("table"), query.TakeBytes("prefix"));
 
-    /// <summary>Of a lock, and of what it is to guard, or no more.</summary>
+    /// <summary>Checks a lock, and the guards that the request adds or drops.</summary>
     public static Problem? OfLock(Call call, Caller caller)
     {
         if (LockPath.Read(call, out var name) is not null || QueryParameters.Read(call.Target.Query, out var query) is not null)
@@ -49,15 +50,15 @@ internal static class EarlyRefusal
             : RequestAccess.OfLock(caller, name, stated.Select(prefix => new Guard(table, prefix)));
     }
 
-    /// <summary>Of the locks of a list.</summary>
+    /// <summary>Checks a list of locks.</summary>
     public static Problem? OfLocks(Call call, Caller caller) => QueryParameters.Read(call.Target.Query, out var query) is not null
         ? null
         : RequestAccess.OfLocks(caller, query.TakeBytes("prefix"));
 
-    /// <summary>Of what is told by the request's body, or is about no rows.</summary>
+    /// <summary>Checks nothing, for requests that name their rows in the body, or concern no rows.</summary>
     public static Problem? OfNone(Call call, Caller caller) => null;
 
-    /// <summary>The lease that a request names; 0 for none, and for what is no id.</summary>
+    /// <summary>The lease that a request names; 0 if it names none, or the id is invalid.</summary>
     public static long LeaseNamed(Call call) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text ? Numbers.Read(text, 1, long.MaxValue) ?? 0 : 0;
 }

@@ -6,20 +6,20 @@ namespace RaftCluster.Node.Http.Access;
 /// <summary>Finds the credentials in a request and its connection.</summary>
 internal static class HttpCredentials
 {
-    /// <summary>Those of a request. A token comes first: who shows one means it.</summary>
+    /// <summary>The credentials of a request. A token takes precedence over a client certificate.</summary>
     public static Credentials Of(HttpRequest request, NodeSecurity security) =>
         request.Headers.Authorization is { Count: > 0 } authorization ? new(authorization.ToString()) : OfCertificate(request, security);
 
-    /// <summary>Those of a request without a token.</summary>
+    /// <summary>The credentials of a request without a token.</summary>
     public static Credentials OfCertificate(HttpRequest request, NodeSecurity security)
     {
         if (request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
-            // The connection is another node's, which says for whom it asks.
+            // The connection is another node's, which names the original caller in a header.
             return request.Headers[HeaderNames.Caller] is { Count: 1 } caller && security.IsOfNode(request) ? new("", caller.ToString()) : new("");
         }
 
-        // A browser shows its certificate for any page, so another site's page needs a token of its own.
+        // A browser presents its certificate for any page, so another site's page needs its own token.
         if (security.Certificates?.Clients is not { } clients
             || request.HttpContext.Connection.ClientCertificate is not { } shown
             || AllowedOrigins.HasAdmitted(request))

@@ -3,13 +3,15 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary><c>GET /v1/tokens</c> and <c>/v1/tokens/{name}</c>: what tokens there are, and what each may do. Nobody can be shown one again.</summary>
+/// <summary>
+/// <c>GET /v1/tokens</c> and <c>/v1/tokens/{name}</c>: lists the tokens and their rights. Secrets are never returned.
+/// </summary>
 internal static class ReadTokens
 {
-    /// <summary>Answers the request for all.</summary>
+    /// <summary>Lists all tokens.</summary>
     public static ValueTask AnswerAsync(Call call) => AnswerAsync(call, null, null);
 
-    /// <summary>Answers the request for one.</summary>
+    /// <summary>Returns one token.</summary>
     public static ValueTask AnswerOneAsync(Call call)
     {
         var problem = TokenPath.Read(call, out var name);

@@ -4,21 +4,21 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary>What requests about tokens have in common.</summary>
+/// <summary>Parses the path and checks the options of requests about tokens.</summary>
 internal static class TokenPath
 {
-    /// <summary>What their paths begin with.</summary>
+    /// <summary>The prefix of their paths.</summary>
     public const string Root = "/v1/tokens/";
 
     /// <summary>Reads a token's name from the path.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out string name)
     {
         name = PercentEncoding.Decode(call.Target.Path.AsSpan(Root.Length)) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
         return TokenName.IsValid(name) ? null : Problem.Malformed("name", $"name is not a valid token name: {TokenName.Form}");
     }
 
-    /// <summary>Refuses what makes no sense for a token.</summary>
+    /// <summary>Rejects options that make no sense for a token.</summary>
     public static Problem? RefuseOptions(RequestOptions options) =>
         options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there")
@@ -27,10 +27,10 @@ internal static class TokenPath
                 : null;
 }
 
-/// <summary><c>DELETE /v1/tokens/{name}</c>: who shows the token is refused from then on.</summary>
+/// <summary><c>DELETE /v1/tokens/{name}</c>: revokes a token.</summary>
 internal static class TokenDelete
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call) =>
         (TokenPath.Read(call, out var name) ?? call.Query.RefuseRest()
             ?? TokenPath.RefuseOptions(call.Options)) is { } problem

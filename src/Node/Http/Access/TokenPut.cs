@@ -7,13 +7,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary><c>PUT /v1/tokens/{name}</c>: makes a token, or another one under its name, which ends the one before.</summary>
+/// <summary><c>PUT /v1/tokens/{name}</c>: creates a token, or replaces the one with that name.</summary>
 internal static class TokenPut
 {
     private const int Longest = 64 << 10;
     public const int MostScopes = 64;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         var problem = TokenPath.Read(call, out var name) ?? call.Query.RefuseRest()
@@ -133,9 +133,10 @@ internal static class TokenPut
         var read = ImmutableArray.CreateBuilder<Scope>();
         foreach (var item in list.EnumerateArray())
         {
+            Scope scope = null!;
             var wrong = item.ValueKind == JsonValueKind.String
-                ? Scope.Read(item.GetString()!, out var scope)
-                : $"is {ColumnTypes.Describe(item)}: a string is expected{Nothing(out scope)}";
+                ? Scope.Read(item.GetString()!, out scope)
+                : $"is {ColumnTypes.Describe(item)}: a string is expected";
             if (wrong is not null)
             {
                 reader.Fail(Places.Item("on", read.Count), wrong);
@@ -146,11 +147,5 @@ internal static class TokenPut
         }
 
         return read.ToImmutable();
-    }
-
-    private static string Nothing(out Scope scope)
-    {
-        scope = null!;
-        return "";
     }
 }

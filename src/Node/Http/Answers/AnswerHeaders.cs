@@ -6,22 +6,22 @@ using RaftCluster.Node.Consistency;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// The headers that every answer carries. Their texts are kept as long as what they say stays the same: most answers
-/// of a busy node differ in nothing but the revision, and many reads not even in that.
+/// Sets the headers that every response carries. Their strings are cached while their values stay the same: most
+/// responses of a busy node differ only in the revision, and many reads not even in that.
 /// </summary>
 internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Freshness freshness, SessionHistory history)
 {
     private LeadershipText? _leadership;
     private RevisionText _revision = RevisionText.Of(0, history.Current);
 
-    /// <summary>Sets them.</summary>
-    /// <param name="headers">The answer's headers.</param>
-    /// <param name="revision">The revision that the answer shows or made.</param>
+    /// <summary>Sets the headers on a response.</summary>
+    /// <param name="headers">The response's headers.</param>
+    /// <param name="revision">The revision that the request read or created.</param>
     /// <param name="seen">
-    /// The token that came with the request, if any. An answer from further back (a local read, an error)
-    /// must not take a session back, so the token that goes out is never older than the one that came in.
+    /// The request's session token, if any. A response at an older revision (a local read, an error) must not move the
+    /// session backwards, so the outgoing token is never older than the incoming one.
     /// </param>
-    /// <param name="linearizable">Whether the answer is as fresh as can be.</param>
+    /// <param name="linearizable">Whether the response was confirmed to be the newest.</param>
     public void Set(IHeaderDictionary headers, long revision, SessionToken seen, bool linearizable)
     {
         var text = Of(revision);
@@ -38,7 +38,7 @@ internal sealed class AnswerHeaders(string node, IClusterStatus consensus, Fresh
         }
     }
 
-    /// <summary>Sets those that say whom the client talks to, on an answer that the leader gave.</summary>
+    /// <summary>Sets the headers that identify this node, on a response that is relayed from the leader.</summary>
     public void SetForwarded(IHeaderDictionary headers)
     {
         headers[HeaderNames.Node] = node;

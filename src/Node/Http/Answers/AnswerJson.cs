@@ -9,7 +9,10 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>The answers that are records: the serialiser writes them, and the OpenAPI document takes their schemas from them.</summary>
+/// <summary>
+/// The JSON serializer context for responses that are records. The OpenAPI document derives their schemas from the same
+/// records.
+/// </summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(ClusterBody))]
 [JsonSerializable(typeof(LeadershipBody))]
@@ -29,7 +32,7 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(LockListBody))]
 internal sealed partial class AnswerJson : JsonSerializerContext
 {
-    /// <summary>Ends an answer with a record, whose texts are escaped as those of rows are.</summary>
+    /// <summary>Ends a response with a record, whose strings are escaped in the same way as those of rows.</summary>
     public static ValueTask EndAsync<T>(Call call, T body, JsonTypeInfo<T> type)
     {
         call.Response.ContentType = "application/json";

@@ -4,8 +4,8 @@ using System.Text;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// A body in chunks with a field behind it (RFC 9112, 7.1). The server does that by itself in HTTP/2, and in HTTP/1.1 the
-/// chunks without the field; one that the answer declares as chunked it passes on as it is.
+/// Writes a chunked HTTP/1.1 body with a trailer (RFC 9112, 7.1). Kestrel sends trailers only in HTTP/2. If a response
+/// declares itself as chunked, Kestrel sends its bytes unchanged, so this stream can do the framing.
 /// </summary>
 internal sealed class ChunkedBody(Stream body) : Stream
 {
@@ -43,10 +43,10 @@ internal sealed class ChunkedBody(Stream body) : Stream
         await body.WriteAsync(_lineEnd, cancellationToken);
     }
 
-    /// <summary>Ends the body.</summary>
-    /// <param name="field">The field's name.</param>
-    /// <param name="value">What it says.</param>
-    /// <param name="cancellationToken">Ends the wait for the reader.</param>
+    /// <summary>Ends the body with a trailer.</summary>
+    /// <param name="field">The trailer's name.</param>
+    /// <param name="value">The trailer's value.</param>
+    /// <param name="cancellationToken">Cancels the wait for the client.</param>
     public async ValueTask EndAsync(string field, string value, CancellationToken cancellationToken) =>
         await body.WriteAsync(Encoding.ASCII.GetBytes($"0\r\n{field}: {value}\r\n\r\n"), cancellationToken);
 

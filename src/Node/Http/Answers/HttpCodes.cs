@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>The one place that turns results into HTTP statuses.</summary>
+/// <summary>Maps error codes to HTTP statuses, and enums to their names in the API.</summary>
 internal static class HttpCodes
 {
     /// <summary>The status of a problem.</summary>
@@ -108,7 +108,7 @@ internal static class HttpCodes
         _ => throw new InvariantException($"no text for {code}"),
     };
 
-    /// <summary>How the contract writes an outcome.</summary>
+    /// <summary>The name of an outcome in the API.</summary>
     public static string Text(ProblemOutcome outcome) => outcome switch
     {
         ProblemOutcome.NotApplied => "not-applied",
@@ -117,7 +117,7 @@ internal static class HttpCodes
         _ => throw new InvariantException($"no text for {outcome}"),
     };
 
-    /// <summary>How the contract writes a durability.</summary>
+    /// <summary>The name of a durability in the API.</summary>
     public static string Text(Durability durability) => durability switch
     {
         Durability.Quorum => "quorum",
@@ -126,7 +126,7 @@ internal static class HttpCodes
         _ => throw new InvariantException($"no text for {durability}"),
     };
 
-    /// <summary>A mode's name.</summary>
+    /// <summary>The name of a failover mode in the API.</summary>
     public static string Text(FailoverMode mode) => mode switch
     {
         FailoverMode.Automatic => "automatic",
@@ -134,7 +134,7 @@ internal static class HttpCodes
         _ => throw new InvariantException($"no name for {mode}"),
     };
 
-    /// <summary>How the contract writes a role.</summary>
+    /// <summary>The name of a role in the API.</summary>
     public static string Text(Role role) => role switch
     {
         Role.Follower => "follower",

@@ -2,13 +2,15 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>An answer that is made whole in memory, and may be long.</summary>
+/// <summary>Sends a response that is built completely in memory, and may be long.</summary>
 internal static class LongAnswer
 {
-    /// <summary>The writer asks for so much at a time, and a buffer that lacks it doubles.</summary>
+    /// <summary>The JSON writer requests this much space at a time, and a buffer that lacks it would double.</summary>
     private const int Spare = 4096;
 
-    /// <summary>Ends an answer of about some length, which takes its room before it takes the memory.</summary>
+    /// <summary>
+    /// Ends a response of an estimated length. The memory is reserved in the budget before it is allocated.
+    /// </summary>
     public static ValueTask EndAsync(Call call, Action<Utf8JsonWriter> write, long length) =>
         call.RefuseLongAnswer(length) is { } refusal
             ? call.RefuseAsync(refusal)

@@ -5,10 +5,10 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /problems/{code}</c>: what a problem's <c>type</c> points at.</summary>
 internal static class ProblemPage
 {
-    /// <summary>What its paths begin with.</summary>
+    /// <summary>The prefix of its paths.</summary>
     public const string Root = "/problems/";
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } problem)

@@ -15,10 +15,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Turns a result into status, headers and body.</summary>
+/// <summary>
+/// Translates each <see cref="Result"/> of the protocol-independent handlers into an HTTP status, headers and body.
+/// </summary>
 internal static class ResultAnswers
 {
-    /// <summary>Answers with a result.</summary>
+    /// <summary>Writes the response for a result.</summary>
     public static ValueTask ShowAsync(Call call, Result result) => result switch
     {
         Result.Written written => RowAnswers.WrittenAsync(call, written.Revision, written.Version, written.Lease, written.WasThere),
@@ -82,7 +84,7 @@ internal static class ResultAnswers
         throw new InvariantException($"no answer for {result}");
     }
 
-    /// <summary>The header tells the node that forwarded the request to look for the leader again.</summary>
+    /// <summary>Rejects a forwarded request. The header tells the forwarding node to find the leader again.</summary>
     private static ValueTask RefuseForwardedAsync(Call call)
     {
         var answered = call.RefuseAsync(
@@ -95,7 +97,8 @@ internal static class ResultAnswers
     {
         call.SetHeaders(StatusCodes.Status307TemporaryRedirect, call.Api.Store.Applied.Revision);
         var target = call.RawTarget;
-        // A client normalizes the address that it follows, and would come to another row.
+        // A client normalizes the URL that it follows, so a key such as a/../b would address another row unless it is
+        // escaped.
         if (PercentEncoding.Decode(call.KeyText) is { } key && Encoding.UTF8.GetString(key).Split('/').Any(MayBeFolded))
         {
             var end = call.Target.Path.Length;
@@ -168,7 +171,7 @@ internal static class ResultAnswers
         });
     }
 
-    /// <summary>On the leader's disk, and no more is promised: the status and a header say so.</summary>
+    /// <summary>The write is only on the leader's disk, which the status 202 and a header report.</summary>
     private static ValueTask ShowAsync(Call call, Result.Accepted accepted)
     {
         call.SetHeaders(StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);

@@ -2,14 +2,19 @@ using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Sends the slices of an answer within the room for answers.</summary>
+/// <summary>
+/// Sends a long response in slices, within the memory budget for responses that clients have not read yet.
+/// </summary>
 internal static class SlicedAnswer
 {
-    /// <summary>Clients that read nothing can hold the room for very long. A list must not hang behind them.</summary>
+    /// <summary>
+    /// Limits the wait for memory. Clients that stop reading can hold it for very long, and a list must not hang behind
+    /// them.
+    /// </summary>
     private static readonly TimeSpan _longestWait = TimeSpan.FromMinutes(1);
 
-    /// <summary>Sends what was written, and then waits for room if the slice ended for lack of it.</summary>
-    /// <returns>Whether the answer can go on.</returns>
+    /// <summary>Sends what was written, and then waits for memory if the slice ended for lack of it.</summary>
+    /// <returns>Whether the response can continue.</returns>
     public static async ValueTask<bool> SendAsync(Call call, ResponseSlice share)
     {
         share.Keep(call.Response.BodyWriter.UnflushedBytes);
@@ -24,12 +29,12 @@ internal static class SlicedAnswer
             return true;
         }
 
-        // What is out can't be taken back.
+        // Part of the response was sent, so closing the connection is the only way to signal the failure.
         call.Abort();
         return false;
     }
 
-    /// <summary>Keeps the room of the last slice until the client has taken it.</summary>
+    /// <summary>Keeps the last slice's memory reserved until the client has read it.</summary>
     public static async ValueTask EndAsync(Call call, ResponseSlice share)
     {
         share.Keep(call.Response.BodyWriter.UnflushedBytes);
@@ -40,10 +45,10 @@ internal static class SlicedAnswer
     }
 
     /// <summary>
-    /// Waits until the client has taken what was written. A client that takes too long loses its answer once others
-    /// lack memory: a few dozen that stopped reading would keep all long answers out for an hour.
+    /// Waits until the client has read what was written. A client that takes too long is disconnected once others lack
+    /// memory: a few dozen that stopped reading would block all long responses for an hour.
     /// </summary>
-    /// <returns>Whether the answer can go on.</returns>
+    /// <returns>Whether the response can continue.</returns>
     public static async ValueTask<bool> FlushAsync(Call call, bool holdsRoom)
     {
         var (body, stall) = (call.Response.BodyWriter, call.Api.LongestStall);

@@ -49,7 +49,7 @@ internal static class BatchSpec
             "They share the cost of one request. Not atomic: that is /v1/txn. They are proposed together, in their order. "
             + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Show(RequestBody.Longest)}. 200 says only that each "
             + "item has its own outcome. A malformed batch is rejected as a whole, and the response names the location: items[3].key.",
-        // A fence or another home refuses single items, not the batch.
+        // A fence or another home rejects single items, not the batch.
         Parameters =
         [
             .. RequestHeaders.OfNode, RequestHeaders.Durability, RequestHeaders.Forward, RequestHeaders.Fence with { Problems = [] },

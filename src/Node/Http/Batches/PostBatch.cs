@@ -6,12 +6,12 @@ using RaftCluster.Node.Http.Sites;
 namespace RaftCluster.Node.Http.Batches;
 
 /// <summary>
-/// <c>POST /v1/batch</c>: many writes in one request, proposed together in their order, each decided by itself. What a request
-/// costs apart from the write (its head, its way through the server, its answer) is paid once for all of them.
+/// <c>POST /v1/batch</c>: many writes in one request, which are proposed together and in order, and succeed or fail
+/// individually. The overhead of a request is paid once for all of them.
 /// </summary>
 internal static class PostBatch
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         var problem = call.Query.RefuseRest() ?? RefuseHeaders(call.Options);

@@ -6,17 +6,17 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>/v1/members</c>: who the members are, as the leader sees them, and changes of that, which the leader makes.</summary>
+/// <summary><c>/v1/members</c>: lists and changes the members. The leader serves these requests.</summary>
 internal static class ChangeMembers
 {
     private const int MaximumBody = 4096;
 
-    /// <summary>Answers <c>GET /v1/members</c>.</summary>
+    /// <summary>Handles <c>GET /v1/members</c>.</summary>
     public static ValueTask ShowAsync(Call call) => call.Query.RefuseRest() is { } problem
         ? call.RefuseAsync(problem)
         : ClusterRequests.ChangeMembersAsync(call, change: null, body: default);
 
-    /// <summary>Answers <c>POST /v1/members</c>.</summary>
+    /// <summary>Handles <c>POST /v1/members</c>.</summary>
     public static async ValueTask AddAsync(Call call)
     {
         var (problem, body, fields) = await ReadAsync(call);
@@ -31,7 +31,7 @@ internal static class ChangeMembers
         await ClusterRequests.ChangeMembersAsync(call, addition, body);
     }
 
-    /// <summary>Answers <c>PATCH /v1/members/{id}</c>.</summary>
+    /// <summary>Handles <c>PATCH /v1/members/{id}</c>.</summary>
     public static async ValueTask AlterAsync(Call call)
     {
         var (problem, body, fields) = NameFault(call) is { } fault ? (fault, [], null) : await ReadAsync(call);
@@ -54,7 +54,7 @@ internal static class ChangeMembers
         await ClusterRequests.ChangeMembersAsync(call, alteration, body);
     }
 
-    /// <summary>Answers <c>DELETE /v1/members/{id}</c>.</summary>
+    /// <summary>Handles <c>DELETE /v1/members/{id}</c>.</summary>
     public static ValueTask RemoveAsync(Call call)
     {
         var unclear = call.Query.TakeSwitch("dead", out var isDead);
@@ -67,7 +67,7 @@ internal static class ChangeMembers
         return ClusterRequests.ChangeMembersAsync(call, removal, body: default);
     }
 
-    /// <summary>Answers <c>POST /v1/cluster/upgrade</c>.</summary>
+    /// <summary>Handles <c>POST /v1/cluster/upgrade</c>.</summary>
     public static ValueTask FinishUpgradeAsync(Call call) => call.Query.RefuseRest() is { } problem
         ? call.RefuseAsync(problem)
         : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Raise(EntryCodec.Format), body: default);
@@ -85,7 +85,7 @@ internal static class ChangeMembers
         ? null
         : Problem.Malformed("id", $"the id '{id}' is no member's name: {NodeName.Form}");
 
-    /// <summary>The body as it came, for the leader, and its fields.</summary>
+    /// <summary>Returns the raw body, for forwarding to the leader, and its parsed fields.</summary>
     private static async ValueTask<(Problem? Problem, byte[] Body, Dictionary<string, string>? Fields)> ReadAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } unknown)

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes <c>/v1/cluster</c>.</summary>
 internal static class ClusterSpec
 {
-    // A survey passes each member's bytes on, with what a newer version added, so it is no record.
+    // A survey relays each member's JSON unchanged, including what a newer version added, so there is no record for it.
     private static readonly Schema _clusterNodes = Named("ClusterNodes", ObjectOf(
         Required("node", Text, "The node that queried the members."),
         Required("at", Timestamp, "When it did, by its own clock: at most half a second ago."),

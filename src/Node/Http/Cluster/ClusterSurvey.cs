@@ -8,12 +8,12 @@ using RaftCluster.Node.Membership;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// <c>GET /v1/cluster/nodes</c>: every member's own view, asked for by this node, so that somebody who reaches one node sees all
-/// of them, with a leader or without.
+/// <c>GET /v1/cluster/nodes</c>: collects every member's own view of the cluster, so that a client that reaches one
+/// node sees all of them, with or without a leader.
 /// </summary>
 internal static class ClusterSurvey
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if ((call.Query.TakeSwitch("reports", out var withReports) ?? call.Query.RefuseRest("reports")) is { } problem)
@@ -36,7 +36,7 @@ internal static class ClusterSurvey
     private static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
         member.Id == api.Options.Node ? ClusterView.ReadAsync(api, cancellation) : api.Forwarder.AskAsync(member, "/v1/cluster", cancellation);
 
-    /// <returns>Null when the member gave none in time.</returns>
+    /// <returns>Null when the member did not respond in time.</returns>
     private static async Task<Report?> ReportOfAsync(HttpServices api, MemberReply member)
     {
         using var limit = new CancellationTokenSource(MemberSurvey.TimeLimit, api.Time);

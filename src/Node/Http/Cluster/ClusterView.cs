@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /v1/cluster</c>: how this node sees the cluster.</summary>
 internal static class ClusterView
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } problem)
@@ -28,7 +28,7 @@ internal static class ClusterView
         await call.EndAsync(body);
     }
 
-    /// <summary>The cluster's id, as it is shown.</summary>
+    /// <summary>The cluster's id in hexadecimal.</summary>
     public static string IdOf(HttpServices api) => api.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>How a node sees the cluster now.</summary>
@@ -36,7 +36,7 @@ internal static class ClusterView
     {
         var space = api.Space;
         var usage = space is null ? null : await space.UsageAsync(aborted);
-        // One reading of the store, so that index, revision and hash belong together.
+        // Read once, so that the index, the revision and the hash belong together.
         var applied = api.Store.Applied;
         var (status, load) = (api.Consensus.Status, api.Diagnosis.Load);
         var body = new ClusterBody(

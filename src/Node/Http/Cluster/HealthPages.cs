@@ -8,11 +8,11 @@ internal static class HealthPages
 {
     private const string Leaderless = "leaderless";
 
-    /// <summary>Answers <c>GET /livez</c>.</summary>
+    /// <summary>Handles <c>GET /livez</c>.</summary>
     public static ValueTask AnswerLiveAsync(Call call) =>
         AnswerAsync(call, "livez", static _ => [new Check("process", null)]);
 
-    /// <summary>Answers <c>GET /readyz</c>.</summary>
+    /// <summary>Handles <c>GET /readyz</c>.</summary>
     public static ValueTask AnswerReadyAsync(Call call)
     {
         if (call.Query.TakeSwitch(Leaderless, out var leaderless) is { } problem)
@@ -20,7 +20,7 @@ internal static class HealthPages
             return call.RefuseAsync(problem);
         }
 
-        // Waiting clients probe often, and exclude the check that costs a sync.
+        // Waiting clients probe often, so they can exclude the check that costs a sync.
         var health = call.Api.Health;
         return AnswerAsync(
             call,
@@ -32,7 +32,7 @@ internal static class HealthPages
     private static ValueTask AnswerAsync(
         Call call, string name, Func<List<string>, Check[]> make, params string[] taken)
     {
-        // etcd's probes name the check of the leader by its effect.
+        // etcd's probes call the check of the leader "linearizable_read".
         var excluded = call.Query.TakeAll("exclude").Select(
             static check => check == "linearizable_read" ? "leader" : check).ToList();
         var problem = call.Query.TakeSwitch("verbose", out var verbose)

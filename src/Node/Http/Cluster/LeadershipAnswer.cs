@@ -7,7 +7,7 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>What came of a request about who leads, as an answer.</summary>
+/// <summary>Writes the response to a transfer, a failover or a drain.</summary>
 internal static class LeadershipAnswer
 {
     public static ValueTask ShowAsync(Call call, Result.Led led)

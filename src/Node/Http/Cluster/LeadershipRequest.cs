@@ -4,15 +4,17 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>The body of a request about who leads: an object with one member that may be missing, a node's id.</summary>
+/// <summary>
+/// Parses the body of a transfer, a failover or a drain: a JSON object with one optional member, a node's id.
+/// </summary>
 internal static class LeadershipRequest
 {
     private const int Longest = 4096;
 
-    /// <summary>Reads it.</summary>
+    /// <summary>Reads and parses the body.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="name">What the member is called.</param>
-    /// <returns>What is wrong with it, or the id (null when none was said), and the body for another node.</returns>
+    /// <param name="name">The name of the JSON member.</param>
+    /// <returns>The error, or else the id (null if none is given) and the raw body for forwarding.</returns>
     public static async ValueTask<(Problem? Problem, string? Node, byte[] Body)> ReadAsync(Call call, string name)
     {
         if (call.Query.RefuseRest() is { } rest)

@@ -2,12 +2,12 @@ using RaftCluster.Node.Metrics;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>GET /metrics</c>: what a Prometheus server asks for, whatever the state of the cluster is.</summary>
+/// <summary><c>GET /metrics</c>: this node's metrics for Prometheus. It works in any state of the cluster.</summary>
 internal static class MetricsPage
 {
     private const string OpenMetrics = "application/openmetrics-text";
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } problem)
@@ -17,7 +17,7 @@ internal static class MetricsPage
         }
 
         var open = call.Request.Headers.Accept.ToString().Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
-        // Whole before any of it goes out, so that a failure is a failure and not half a page.
+        // Collect the complete page before sending any of it, so that a failure gives an error and not half a page.
         using var page = new MemoryStream();
         using (await call.Node.ScrapeTurns.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
         {

@@ -9,10 +9,12 @@ using RaftCluster.Node.Diagnosis;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>GET /v1/node</c> and <c>/v1/node/log</c>: what this node says of itself, for who looks for a fault.</summary>
+/// <summary>
+/// <c>GET /v1/node</c> and <c>/v1/node/log</c>: this node's report on itself and its recent log, for troubleshooting.
+/// </summary>
 internal static class NodeView
 {
-    /// <summary>Answers <c>GET /v1/node</c>.</summary>
+    /// <summary>Handles <c>GET /v1/node</c>.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } problem)
@@ -27,7 +29,7 @@ internal static class NodeView
         return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api), AnswerJson.Default.NodeBody));
     }
 
-    /// <summary>Answers <c>GET /v1/node/log</c>.</summary>
+    /// <summary>Handles <c>GET /v1/node/log</c>.</summary>
     public static ValueTask AnswerLogAsync(Call call)
     {
         if (call.Caller is { IsLimited: true } limited)
@@ -104,7 +106,7 @@ internal static class NodeView
                 one.CountUnavailable(Heard(api))))],
         node.LostFiles);
 
-    /// <summary>This node, and the members that answered it within five election timeouts.</summary>
+    /// <summary>This node, and the members that responded to it within five election timeouts.</summary>
     private static HashSet<string> Heard(HttpServices api) =>
     [
         api.Options.Node,

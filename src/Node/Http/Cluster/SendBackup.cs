@@ -6,15 +6,15 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// <c>GET /v1/snapshot</c>: a backup of this node's rows as one stream. It is never passed on to another node: who asks a
-/// follower wants to spare the leader.
+/// <c>GET /v1/snapshot</c>: streams a backup of this node's rows. It is never forwarded, because a client that chooses
+/// a follower wants to spare the leader.
 /// </summary>
 internal static class SendBackup
 {
     private const string Since = "since";
     private const string Digest = "Content-Digest";
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if ((ReadSince(call, out var since) ?? call.Query.RefuseRest(Since) ?? Refuse(call.Options)) is { } wrong)
@@ -23,7 +23,7 @@ internal static class SendBackup
             return;
         }
 
-        // Older clients refuse the newest format, and name none.
+        // Older clients reject the newest format, and name no format in Accept.
         var readsNewest = call.Request.GetTypedHeaders().Accept.Any(type =>
             NameValueHeaderValue.Find(type.Parameters, "format") is { } format
             && Numbers.Read(format.GetUnescapedValue().ToString(), BackupFormat.Version, int.MaxValue) is not null);
@@ -60,7 +60,8 @@ internal static class SendBackup
         }
         catch (Exception broken) when (broken is IOException or StorageException { Fault: StorageFault.DiskFull })
         {
-            // What is out can't be taken back: a stream that ends early has neither an end nor a digest.
+            // Part of the backup was sent. Closing the connection leaves it without its end and its digest, so the
+            // client notices.
             call.Abort();
         }
     }

@@ -7,15 +7,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Conflicts;
 
 /// <summary>
-/// <c>GET /v1/conflicts?table=T</c>: rows whose versions stand side by side, and versions that lost, page by page. It is the same for shared
-/// tables and for those without a leader.
+/// <c>GET /v1/conflicts?table=T</c>: lists rows with concurrent versions, and versions that lost, page by page. It
+/// serves both shared tables and tables without a leader.
 /// </summary>
 internal static class ConflictList
 {
-    /// <summary>The most rows of a page.</summary>
+    /// <summary>The maximum number of rows in a page.</summary>
     public const int MostRows = 1000;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Serves the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var name = call.Query.Take("table") ?? "";
@@ -62,7 +62,7 @@ internal static class ConflictList
         }
     }
 
-    /// <summary>Whether a request stays within the rows that its token is for.</summary>
+    /// <summary>Checks that the request stays within the rows that its token may read.</summary>
     public static Problem? Limit(Call call, Caller caller) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("table") is { } table
             ? RequestAccess.OfRows(call, caller, table, KeyRange.Prefix(query.TakeBytes("prefix")))

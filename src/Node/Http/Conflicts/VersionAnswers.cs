@@ -4,7 +4,7 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Conflicts;
 
-/// <summary>Writes the versions of a row.</summary>
+/// <summary>Writes the versions of a row as JSON, for responses about conflicts.</summary>
 internal static class VersionAnswers
 {
     private const int BytesBesideValue = 256;
@@ -21,11 +21,14 @@ internal static class VersionAnswers
         return LongAnswer.EndAsync(call, json => Write(json, found.Row, shape), LengthOf(found.Row, shape));
     }
 
-    /// <summary>About how long a row's versions are in an answer. Defaults can make short ones long.</summary>
+    /// <summary>
+    /// Estimates the length of a row's versions in a response, including column defaults, which can make short rows
+    /// long.
+    /// </summary>
     public static long LengthOf(ShownConflict row, RowShape shape) =>
         row.Key.Length + row.Context.Length + row.Length + (row.Versions.Count * (BytesBesideValue + shape.MostAdded));
 
-    /// <summary>Writes a row's context and versions, into an object that is begun.</summary>
+    /// <summary>Writes a row's context and versions into an open JSON object.</summary>
     public static void Write(Utf8JsonWriter json, ShownConflict row, RowShape shape)
     {
         json.WriteString("context", row.Context);

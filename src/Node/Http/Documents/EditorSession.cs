@@ -3,10 +3,12 @@ using RaftCluster.Node.Documents;
 
 namespace RaftCluster.Node.Http.Documents;
 
-/// <summary>Carries messages between an editor's socket and its room, on the leader.</summary>
+/// <summary>
+/// Carries messages between an editor's WebSocket and its room (the open Yjs document), on the leader.
+/// </summary>
 internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom room, Editor editor)
 {
-    /// <summary>A long message is sent in parts, so that no connection holds a copy of all of it.</summary>
+    /// <summary>A long message is sent in chunks, so that no connection holds a copy of all of it.</summary>
     private const int Part = 32 << 10;
 
     private const int LongRows = 256 << 10;
@@ -21,7 +23,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
         catch (Exception gone) when (EditorSocket.IsGone(gone))
         {
-            // What the editor sent before it went is still stored.
+            // What the editor sent before it disconnected is still stored.
             await receiving;
         }
         finally
@@ -44,7 +46,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                 {
                     if (message is EditorMessage.Edit)
                     {
-                        // The room looks at tokens only now and then, and a revoked one must write nothing.
+                        // The room checks tokens only periodically, and a revoked token must not write.
                         editor.Check();
                     }
 
@@ -102,10 +104,11 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         await SendAsync(message);
     }
 
-    /// <returns>Nothing if the editor had to be closed.</returns>
+    /// <returns>An empty array if the editor had to be closed.</returns>
     private byte[] Build(SyncResponse response, Reservation memory)
     {
-        // A new editor needs all that the rows hold in base64, so it can be rejected before they are read.
+        // A new editor needs the whole content of the rows, which is stored as base64. So its size is known before they
+        // are read.
         var expected = response.Known.Ranges.IsEmpty ? response.RowBytes / 4 * 3 : 0;
         if (!memory.TryResize(expected, Admission.OrAlone))
         {

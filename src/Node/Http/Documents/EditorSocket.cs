@@ -9,13 +9,18 @@ using RaftCluster.Node.Documents;
 
 namespace RaftCluster.Node.Http.Documents;
 
-/// <summary>An editor's WebSocket, on HTTP/1.1 or HTTP/2, for which the node never waits without a limit.</summary>
+/// <summary>
+/// The WebSocket of an editor of a Yjs document, on HTTP/1.1 or HTTP/2. Sending and closing have timeouts, so that a
+/// stalled client can't block the node.
+/// </summary>
 internal sealed class EditorSocket : IDisposable
 {
     /// <summary>The subprotocol that the node chooses.</summary>
     public const string Protocol = "raftcluster";
 
-    /// <summary>A page can't set headers, so it offers its token as a subprotocol that begins so.</summary>
+    /// <summary>
+    /// The prefix of the subprotocol that carries the token, because a web page can't set headers on a WebSocket.
+    /// </summary>
     public const string Bearer = "bearer.";
 
     private const int LongestReason = 123;
@@ -40,7 +45,8 @@ internal sealed class EditorSocket : IDisposable
     public WebSocket Socket { get; }
 
     /// <summary>
-    /// Whether a request opens a WebSocket. If so, a token among its subprotocols becomes its header.
+    /// Whether a request opens a WebSocket. If so, a token among its subprotocols is copied into the Authorization
+    /// header.
     /// </summary>
     public static bool Recognize(HttpContext http)
     {
@@ -54,7 +60,7 @@ internal sealed class EditorSocket : IDisposable
             .FirstOrDefault(static offered => offered.StartsWith(Bearer, StringComparison.Ordinal));
         if (token is not null && http.Request.Headers.Authorization.Count == 0)
         {
-            // The tokens of a file may have characters that no subprotocol can.
+            // It is percent-encoded, because the tokens of a file may have characters that a subprotocol can't.
             http.Request.Headers.Authorization = $"Bearer {Uri.UnescapeDataString(token[Bearer.Length..])}";
         }
 
@@ -68,25 +74,27 @@ internal sealed class EditorSocket : IDisposable
             body.MaxRequestBodySize = null;
         }
 
-        // A browser gives up if it offered subprotocols and none is chosen.
+        // A browser fails the connection if it offered subprotocols and none is chosen.
         var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
         var chosen = offered.Contains(Protocol) ? Protocol : offered.FirstOrDefault();
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return new EditorSocket(call, await call.Http.WebSockets.AcceptWebSocketAsync(chosen));
     }
 
-    /// <summary>A page can't see the status of a handshake, so the node accepts it and tells a close code.</summary>
+    /// <summary>
+    /// Rejects a WebSocket. A page can't see the status of a handshake, so the node accepts it and sends a close code.
+    /// </summary>
     public static async ValueTask RefuseAsync(Call call, Problem problem)
     {
         using var socket = await AcceptAsync(call);
         await socket.CloseAsync(DocumentRequests.ClosingOf(problem), DrainAsync(socket.Socket));
     }
 
-    /// <summary>Whether an exception only says that a connection has ended.</summary>
+    /// <summary>Whether an exception only means that the connection has ended.</summary>
     public static bool IsGone(Exception failure) =>
         failure is WebSocketException or IOException or OperationCanceledException or ObjectDisposedException;
 
-    /// <summary>Drops what the other side still sends, so that it gets to read the close code.</summary>
+    /// <summary>Discards what the other side still sends, so that it can read the close code.</summary>
     public static async Task DrainAsync(WebSocket socket)
     {
         try
@@ -99,13 +107,14 @@ internal sealed class EditorSocket : IDisposable
         }
         catch (Exception gone) when (IsGone(gone))
         {
-            // Then nothing more comes.
+            // The connection has ended, so there is nothing left to drain.
         }
     }
 
-    /// <summary>Sends a part of a message.</summary>
-    /// <returns>False when the editor took nothing for too long. Then only <see cref="CloseAsync"/> may
-    /// follow.</returns>
+    /// <summary>Sends a chunk of a message.</summary>
+    /// <returns>
+    /// False when the editor read nothing for too long. Then only <see cref="CloseAsync"/> may follow.
+    /// </returns>
     public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> part, bool isLast)
     {
         var sending = Socket.SendAsync(part, WebSocketMessageType.Binary, isLast, CancellationToken.None);
@@ -119,9 +128,11 @@ internal sealed class EditorSocket : IDisposable
         return InTimeAsync(_sending, _call.Api.Feeds.Limits.Stall);
     }
 
-    /// <summary>Tells why the connection ends, and ends it.</summary>
-    /// <param name="closing">Why.</param>
-    /// <param name="receiving">Reads until the editor has closed too.</param>
+    /// <summary>
+    /// Sends the close code and waits for the editor to close too. If that takes too long, it aborts the connection.
+    /// </summary>
+    /// <param name="closing">The close code and reason.</param>
+    /// <param name="receiving">The task that reads until the editor has closed.</param>
     public async Task CloseAsync(Closing closing, Task receiving)
     {
         try
@@ -136,7 +147,7 @@ internal sealed class EditorSocket : IDisposable
         }
         catch (Exception gone) when (IsGone(gone))
         {
-            // Nobody is there to be told.
+            // The editor has already disconnected.
         }
 
         _call.Abort();

@@ -5,8 +5,8 @@ using RaftCluster.Node.Documents;
 namespace RaftCluster.Node.Http.Documents;
 
 /// <summary>
-/// Joins an editor's socket on a follower to one of its own at the leader. It passes parts of messages on as they
-/// come, and leaves all checks of them to the leader.
+/// On a follower, proxies an editor's WebSocket to the leader, which hosts the room. It forwards chunks of messages as
+/// they arrive, and leaves all validation to the leader.
 /// </summary>
 internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLeader, Member leader)
 {
@@ -14,7 +14,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
 
     private static readonly TimeSpan _betweenLooks = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Why this node has cut the connection to the leader; null unless it has.</summary>
+    /// <summary>Why this node aborted the connection to the leader; null unless it has.</summary>
     private volatile Closing? _cut;
 
     /// <summary>Runs until either side closes, or another node leads.</summary>
@@ -23,7 +23,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         var receiving = PassUpAsync();
         Closing closing;
 
-        // A leader that hangs, or is cut off, leaves a connection that looks alive.
+        // Poll for a new leader, because one that hangs or is cut off leaves a connection that looks alive.
         await using (call.Api.Time.CreateTimer(
             static pipe => ((LeaderPipe)pipe!).Look(), this, _betweenLooks, _betweenLooks))
         {
@@ -83,7 +83,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         }
         catch (Exception gone) when (EditorSocket.IsGone(gone))
         {
-            // One side is gone. If the leader is still there, it stores what has reached it.
+            // One side has disconnected. If the leader is still there, it stores what has reached it.
         }
 
         try
@@ -92,7 +92,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         }
         catch (Exception gone) when (EditorSocket.IsGone(gone))
         {
-            // The way down notices that too.
+            // The loop in the other direction notices that too.
         }
 
         await EditorSocket.DrainAsync(editor.Socket);

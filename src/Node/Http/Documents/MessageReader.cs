@@ -4,10 +4,16 @@ using RaftCluster.Node.Documents;
 
 namespace RaftCluster.Node.Http.Documents;
 
-/// <summary>Receives an editor's messages whole. A long one takes its memory from the budget for bodies.</summary>
+/// <summary>
+/// Receives and parses complete messages from an editor's WebSocket. A long message reserves its memory in the budget
+/// for request bodies.
+/// </summary>
 internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 {
-    /// <summary>A message that is too long is read up to here, since a long state must not end its editor.</summary>
+    /// <summary>
+    /// A message that is too long is read and discarded up to this length, because a long state must not disconnect its
+    /// editor.
+    /// </summary>
     private const long MostSkipped = 64 << 20;
 
     /// <summary>Longer messages are not parsed on the thread that serves sockets.</summary>
@@ -16,9 +22,9 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     private readonly byte[] _short = new byte[2 << 10];
     private readonly Reservation _memory = call.Api.Bodies.Open(call.Http, call.BudgetOwner);
 
-    /// <summary>The next message. It keeps its room until the one after is asked for.</summary>
-    /// <param name="editor">The editor, whose whole state may be longer than its other messages.</param>
-    /// <param name="longMessages">The turn for parsing a long message.</param>
+    /// <summary>Reads the next message. Its memory stays reserved until the next call.</summary>
+    /// <param name="editor">The editor, whose complete state may be longer than its other messages.</param>
+    /// <param name="longMessages">Limits how many long messages are parsed at a time.</param>
     /// <returns>Null when the editor has closed the connection.</returns>
     public async ValueTask<EditorMessage?> ReadAsync(Editor editor, SemaphoreSlim longMessages)
     {
@@ -46,7 +52,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
                 return new EditorMessage.Refused(Closing.Busy);
             }
 
-            // A fold can wait for another time, so a state that there is no memory for is skipped too.
+            // A fold can be done later, so a state that does not fit into memory is skipped too.
             if (length > longest || lacksMemory)
             {
                 var message = EditorMessage.OfTooLong(buffer);
@@ -77,10 +83,12 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
         }
     }
 
-    /// <summary>Gives the room of the last message back.</summary>
+    /// <summary>Releases the memory of the last message.</summary>
     public void Dispose() => _memory.Dispose();
 
-    /// <exception cref="TimeoutException">The editor stalls in the middle of a message that takes room.</exception>
+    /// <exception cref="TimeoutException">
+    /// The editor stalls in the middle of a message that holds reserved memory.
+    /// </exception>
     private ValueTask<ValueWebSocketReceiveResult> ReceiveAsync(Memory<byte> into)
     {
         var receiving = socket.ReceiveAsync(into, CancellationToken.None);

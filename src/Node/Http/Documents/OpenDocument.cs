@@ -10,7 +10,7 @@ internal static class OpenDocument
 {
     public const string Root = "/v1/documents/";
 
-    /// <summary>Notes the table and the name of a path that begins with <see cref="Root"/>.</summary>
+    /// <summary>Records the table and the document's name from a path that starts with <see cref="Root"/>.</summary>
     public static void Name(Call call)
     {
         var path = call.Target.Path;
@@ -18,7 +18,7 @@ internal static class OpenDocument
         call.Name(end < 0 ? path[Root.Length..] : path[Root.Length..end], end < 0 ? path.Length : end + 1);
     }
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
@@ -43,7 +43,7 @@ internal static class OpenDocument
         }
     }
 
-    /// <summary>Checks the request, and takes a place among the feed's readers for it.</summary>
+    /// <summary>Validates the request, and acquires a slot among the feed's readers for it.</summary>
     private static Problem? Read(Call call, Credentials shown, out DocumentName name, out Editor editor)
     {
         (name, editor) = (null!, null!);

@@ -5,19 +5,19 @@ using RaftCluster.Node.Changes;
 namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>
-/// One batch of a feed: the events that there are, or the first that come within the wait. All rows, if they were asked
-/// for, are one batch.
+/// Serves the change feed as a long poll: one JSON batch with the events that exist, or the first that arrive within
+/// the wait. If all rows were requested first, they form one batch.
 /// </summary>
 internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string fromField)
 {
-    /// <summary>With so much a batch is full; a single event may be longer.</summary>
+    /// <summary>A batch is full at this many bytes; a single event may be longer.</summary>
     private const long Most = 1 << 20;
 
     private const long MostUnsent = 64 << 10;
 
     private readonly ChangeHub _hub = call.Api.Feeds;
 
-    /// <summary>Answers with a batch, or with 204 when nothing came.</summary>
+    /// <summary>Responds with a batch, or with 204 when no event arrived.</summary>
     public async ValueTask RunAsync()
     {
         using var deadline = call.StartDeadline();
@@ -35,7 +35,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
 
             if (step == FeedStep.Compacted && (feed.Next == 0 || feed.IsInside))
             {
-                // Half of all rows, or of an event, is worth nothing, and what is written can't be taken back.
+                // A part of the initial rows, or of an event, is useless, and it can't be taken back.
                 call.Abort();
                 return;
             }
@@ -47,7 +47,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             {
                 writer.EndBatch(feed.Next);
 
-                // A long batch keeps its room until the reader has taken it.
+                // A long batch keeps its memory reserved until the reader has read it.
                 _ = writer.Unsent > ResponseSlice.Free && await SendAsync();
                 return;
             }
@@ -75,8 +75,8 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         }
     }
 
-    /// <summary>Sends a part of a long batch, and waits for room if the next event has none.</summary>
-    /// <returns>Whether the batch goes on.</returns>
+    /// <summary>Sends a part of a long batch, and waits for memory if the next event does not fit.</summary>
+    /// <returns>Whether the batch continues.</returns>
     private async ValueTask<bool> GoOnAsync(Deadline deadline)
     {
         if (writer.Unsent >= (writer.LacksRoom ? 1 : MostUnsent) && !await SendAsync())
@@ -110,7 +110,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         return false;
     }
 
-    /// <summary>Nothing came; the header says where to go on all the same.</summary>
+    /// <summary>Responds that no event arrived. A header still says where to continue.</summary>
     private void EndEmpty()
     {
         call.SetHeaders(StatusCodes.Status204NoContent, Math.Min(feed.Next - 1, _hub.Store.Applied.Revision));

@@ -3,13 +3,13 @@ namespace RaftCluster.Node.Http.Feeds;
 /// <summary>How a feed is written.</summary>
 internal enum FeedForm
 {
-    /// <summary>Server-Sent Events, until somebody ends it.</summary>
+    /// <summary>An endless stream of Server-Sent Events.</summary>
     Events,
 
-    /// <summary>One event's data a line (NDJSON), until somebody ends it.</summary>
+    /// <summary>An endless stream with one event per line (NDJSON).</summary>
     Lines,
 
-    /// <summary>One JSON object with the events that there are, or that come within the wait.</summary>
+    /// <summary>One JSON object with the events that exist, or that arrive within the wait.</summary>
     Batch,
 }
 
@@ -23,9 +23,7 @@ internal static class FeedForms
         ("application/json", FeedForm.Batch),
     ];
 
-    /// <summary>
-    /// The form that a request asks for: the one it names first, and the usual one when it names none.
-    /// </summary>
+    /// <summary>The form that the Accept header names first, or <paramref name="usual"/> when it names none.</summary>
     public static FeedForm Of(string accept, FeedForm usual) => _types
         .Select(known => (At: accept.IndexOf(known.Type, StringComparison.OrdinalIgnoreCase), known.Form))
         .Where(named => named.At >= 0)

@@ -10,18 +10,18 @@ namespace RaftCluster.Node.Http.Feeds;
 /// <summary>Reads a <see cref="FeedQuery"/> from the parameters and headers of a request.</summary>
 internal static class FeedParameters
 {
-    /// <summary>The parameters of the feed, but for those that stand for headers.</summary>
+    /// <summary>The query parameters of the feed, except for those that replace headers.</summary>
     public static readonly string[] Parameters = ["from", "table", "prefix", "op", "format"];
 
     private static readonly (string Name, ChangeOperation Operation)[] _operations =
         [("insert", ChangeOperation.Insert), ("update", ChangeOperation.Update), ("delete", ChangeOperation.Delete)];
 
-    /// <summary>Reads the query, and where a reader that was cut off goes on.</summary>
+    /// <summary>Parses the query, and the position at which a reconnecting reader continues.</summary>
     /// <param name="query">The parameters.</param>
     /// <param name="headers">The headers.</param>
-    /// <param name="history">Whose cursors are good here.</param>
-    /// <param name="feed">What was read.</param>
-    /// <returns>What is wrong; null when nothing is.</returns>
+    /// <param name="history">The cluster's history, to which <c>Last-Event-ID</c> must belong.</param>
+    /// <param name="feed">The parsed query.</param>
+    /// <returns>The error; null if the request is valid.</returns>
     public static Problem? Read(
         in QueryParameters query, IHeaderDictionary headers, History history, out FeedQuery? feed)
     {
@@ -43,7 +43,7 @@ internal static class FeedParameters
             return problem;
         }
 
-        // A browser that was cut off asks the same again, and says in the header how far it came.
+        // A reconnecting browser repeats its URL and sends its position in the header, so the header wins.
         var filter = new ChangeFilter(table, prefix, operations);
         feed = last is { } seen
             ? new FeedQuery(seen + 1, HeaderNames.LastEventId, filter) { IsDebezium = isDebezium }

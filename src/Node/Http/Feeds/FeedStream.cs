@@ -4,7 +4,10 @@ using RaftCluster.Node.Changes;
 
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary>A feed without an end: events as they come, and from time to time how far it has come.</summary>
+/// <summary>
+/// Serves the change feed as an endless stream: events as they happen, and a periodic progress notice with the revision
+/// that the feed has reached.
+/// </summary>
 internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 {
     private const string Slow = "this reader does not keep up: resume where it ended";
@@ -12,15 +15,15 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     private readonly ChangeHub _hub = call.Api.Feeds;
     private volatile bool _progressIsDue;
 
-    // Since it last had everything that there was, its connection was full once.
+    // Whether its connection was full at some point since it last caught up.
     private bool _hadToWait;
 
-    /// <summary>Runs until the reader leaves, can't keep up, or the node stops.</summary>
+    /// <summary>Runs until the reader disconnects or can't keep up, or the node stops.</summary>
     public async ValueTask RunAsync()
     {
         var every = _hub.Limits.ProgressInterval;
         await using var left = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
-        // Readers that came together are not told together.
+        // A random first delay spreads the notices of readers that connected together.
         await using var clock = _hub.Time.CreateTimer(
             static state => ((FeedStream)state!).TellProgress(), this, every * Random.Shared.NextDouble(), every);
         writer.Begin();
@@ -74,7 +77,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             writer.ReturnRoom();
             if (writer.LacksRoom)
             {
-                // If it falls behind meanwhile, others were slow.
+                // If it falls behind during this wait, other readers were slow, not this one.
                 _hadToWait = false;
                 await writer.WaitForRoomAsync(_hub, call.Aborted);
             }
@@ -91,7 +94,10 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         feed.Wake();
     }
 
-    /// <summary>A reader that waits for the future has not come that far: it must not go on behind it.</summary>
+    /// <summary>
+    /// Writes a progress notice. For a reader that waits for a future revision it has no id, or a reconnect would
+    /// resume too early.
+    /// </summary>
     private void WriteProgress()
     {
         var (sent, applied) = (feed.Next - 1, _hub.Store.Applied.Revision);
@@ -115,7 +121,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     {
         if (feed.IsInside)
         {
-            // The rest of the event would be missing: an end in its middle is the only honest sign.
+            // In the middle of an event, closing the connection is the only way to signal that the rest is missing.
             call.Abort();
             return;
         }
@@ -132,8 +138,8 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         }
     }
 
-    /// <summary>Sends what was written, as long as the reader takes it.</summary>
-    /// <returns>Whether to go on.</returns>
+    /// <summary>Sends what was written, unless the reader stalls.</summary>
+    /// <returns>Whether to continue.</returns>
     private async ValueTask<bool> SendAsync()
     {
         var sending = writer.FlushAsync();
@@ -154,7 +160,10 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         return false;
     }
 
-    /// <summary>What is on its way stays so, and behind it goes where to go on: a reader that wakes up finds it there.</summary>
+    /// <summary>
+    /// Closes the feed of a slow reader. After the pending data it appends the position to resume from, for a reader
+    /// that wakes up.
+    /// </summary>
     private async ValueTask EndSlowAsync(Task<FlushResult> full)
     {
         if (!feed.IsInside)
@@ -169,7 +178,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         call.Abort();
     }
 
-    /// <returns>Null when the reader took nothing for too long.</returns>
+    /// <returns>Null when the reader read nothing for too long.</returns>
     private async ValueTask<FlushResult?> InTimeAsync(Task<FlushResult> sending)
     {
         try

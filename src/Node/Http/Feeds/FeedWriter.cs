@@ -10,14 +10,17 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary>Writes a feed into an answer's body, in one of its forms.</summary>
+/// <summary>
+/// Writes the events of a change feed into a response's body, as Server-Sent Events, lines or a batch. It counts unsent
+/// bytes against a memory budget.
+/// </summary>
 internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, ResponseSlice share)
     : IFeedOutput, IBufferWriter<byte>
 {
     /// <inheritdoc/>
     public long Written { get; private set; }
 
-    /// <summary>How much of it was not sent on its way yet.</summary>
+    /// <summary>How many bytes were written but not flushed.</summary>
     public long Unsent { get; private set; }
 
     /// <inheritdoc/>
@@ -29,10 +32,10 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     /// <summary>How many events were written.</summary>
     public long Events { get; private set; }
 
-    /// <summary>Whether notices are left out: the reader passes every line on to a topic or a table.</summary>
+    /// <summary>Whether notices are omitted, for readers that pass every line on to a topic or a table.</summary>
     public bool HasChangesOnly { get; init; }
 
-    /// <summary>Begins: a reader that is cut off comes back after a second.</summary>
+    /// <summary>Starts the stream, and tells a browser to reconnect after a second.</summary>
     public void Begin()
     {
         if (form == FeedForm.Events)
@@ -42,7 +45,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
 
         if (HasChangesOnly)
         {
-            // The headers wait to be sent, and no notice will take them along.
+            // Force a flush of the headers, because no notice will cause one.
             Unsent++;
         }
     }
@@ -50,11 +53,11 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     /// <inheritdoc/>
     public bool TakeRoom(long length) => share.TryAdd(Unsent + Held, length);
 
-    /// <summary>Gives back the room that the slices so far do not fill. Called before a flush, and after it.</summary>
+    /// <summary>Releases the reserved memory that unsent bytes do not use. Called before and after a flush.</summary>
     public void ReturnRoom() => share.Keep(Unsent + Held);
 
-    /// <summary>Waits for the room that the last slice lacked, as long as a reader waits for a notice.</summary>
-    /// <returns>Whether it came.</returns>
+    /// <summary>Waits for the memory that the last slice lacked, for one progress interval at most.</summary>
+    /// <returns>Whether the memory is now available.</returns>
     public ValueTask<bool> WaitForRoomAsync(ChangeHub hub, CancellationToken cancellation) =>
         share.WaitAsync(hub.Limits.ProgressInterval, hub.Time, cancellation);
 
@@ -115,13 +118,13 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         _ => default,
     });
 
-    /// <summary>Writes how far the feed has come.</summary>
+    /// <summary>Writes a notice with the revision that the feed has reached.</summary>
     /// <param name="revision">The revision.</param>
-    /// <param name="resumable">Whether a reader that is cut off may go on behind it.</param>
+    /// <param name="resumable">Whether a reconnecting reader may continue after it.</param>
     public void Progress(long revision, bool resumable) =>
         Named("progress", resumable ? revision : null, string.Create(CultureInfo.InvariantCulture, $"\"revision\":{revision}"));
 
-    /// <summary>Writes that this is the end, and where another feed goes on.</summary>
+    /// <summary>Writes the notice that the feed ends, and where a new one should continue.</summary>
     /// <param name="next">The first revision that was not sent; 0 when the rows have to be sent again.</param>
     /// <param name="reason">Why, in a word.</param>
     /// <param name="detail">Why, in a sentence.</param>
@@ -130,7 +133,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         next > 0 ? next - 1 : null,
         string.Create(CultureInfo.InvariantCulture, $"\"reason\":\"{reason}\",\"detail\":\"{detail}\",\"next\":{next}"));
 
-    /// <summary>Writes what went wrong.</summary>
+    /// <summary>Writes an error notice.</summary>
     public void Error(Call call, Problem problem, long revision)
     {
         var data = new ArrayBufferWriter<byte>(512);
@@ -139,7 +142,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
             call.Write(json, problem, HttpCodes.StatusOf(problem.Code), revision);
         }
 
-        // Behind the brace.
+        // Only the members, without the braces.
         Named("error", id: null, Encoding.UTF8.GetString(data.WrittenSpan[1..^1]));
     }
 
@@ -151,7 +154,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         this.Write(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"],\"next\":{next}}}")));
     }
 
-    /// <summary>Sends what was written on its way.</summary>
+    /// <summary>Flushes what was written.</summary>
     public ValueTask<FlushResult> FlushAsync()
     {
         ReturnRoom();
@@ -183,7 +186,10 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         Events++;
     }
 
-    /// <summary>An event that is no transaction. Its data names it too: lines have no other place for that.</summary>
+    /// <summary>
+    /// Writes a notice: an event that is not a transaction. Its data repeats its name, because lines have no other
+    /// place for that.
+    /// </summary>
     private void Named(string name, long? id, string members)
     {
         if (HasChangesOnly)

@@ -3,10 +3,13 @@ using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary><c>GET /v1/changes</c>: what each transaction did to which row, from this node's own history.</summary>
+/// <summary>
+/// <c>GET /v1/changes</c>: the change feed, which lists what each transaction did to which row. It is served from this
+/// node's own history.
+/// </summary>
 internal static class ReadChanges
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = FeedParameters.Read(
@@ -24,7 +27,10 @@ internal static class ReadChanges
             : AnswerAsync(call, query);
     }
 
-    /// <summary>The reader has seen more than this node has: the node lags, or the cursor is another cluster's.</summary>
+    /// <summary>
+    /// Handles a reader that has seen more than this node has: either the node lags, or the cursor is from another
+    /// cluster.
+    /// </summary>
     private static async ValueTask AnswerAheadAsync(Call call, FeedQuery query, long seen)
     {
         var problem = query.Check(call, out _) ?? await query.CheckSeenAsync(call, seen);
@@ -83,7 +89,7 @@ internal static class ReadChanges
         headers.ContentType = FeedForms.TypeOf(form);
         headers.CacheControl = "no-store";
         headers.XContentTypeOptions = "nosniff";
-        // A proxy that gathers an answer before it passes it on would keep events back.
+        // A proxy that buffers the response would delay events.
         headers["X-Accel-Buffering"] = "no";
     }
 }

@@ -6,10 +6,10 @@ using RaftCluster.Node.Routing;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>A request that goes to the leader, told as a step of it: the leader's own span of the request is below this one.</summary>
+/// <summary>Traces the forwarding of a request as a span. The leader's span of the request becomes its child.</summary>
 internal static class ForwardSpan
 {
-    /// <summary>Sends it, and tells how that went.</summary>
+    /// <summary>Forwards the request, and records the result in the span.</summary>
     public static async ValueTask<Forwarded> TellAsync(
         Forwarder forwarder, Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
     {

@@ -3,9 +3,8 @@ using System.Net;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// The body of a forwarded write, which notes when it begins to go out. Before that the leader can't have acted on
-/// the request, so a failure is certain to have changed nothing. A write without a body has an empty one of these,
-/// for the same reason.
+/// The body of a forwarded write, which records when sending starts. Before that the leader can't have acted on the
+/// request, so a failure has certainly changed nothing. A write without a body gets an empty one, for the same reason.
 /// </summary>
 internal sealed class ForwardedBody(ReadOnlyMemory<byte> body) : HttpContent
 {

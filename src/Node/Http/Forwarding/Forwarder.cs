@@ -12,10 +12,14 @@ using RaftCluster.Node.Security;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Sends requests on to the leader over pooled HTTP/2 connections, and hands its answers back.</summary>
+/// <summary>
+/// Forwards HTTP requests to the leader over pooled HTTP/2 connections, and relays its responses. When no response
+/// comes, it reports whether the request was certainly not applied, or may have been. The node also uses it for its own
+/// small queries to other members.
+/// </summary>
 internal sealed class Forwarder : IDisposable
 {
-    /// <summary>Answers up to this length are complete before the client sees any of them.</summary>
+    /// <summary>Responses up to this length are buffered completely before the client sees any of them.</summary>
     private const int HeldWhole = 64 << 10;
 
     private static readonly UriCreationOptions _verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
@@ -27,14 +31,14 @@ internal sealed class Forwarder : IDisposable
 
     private static readonly TimeSpan _between = TimeSpan.FromSeconds(2);
 
-    /// <summary>Longer than the pings take to give up a connection that only looks alive.</summary>
+    /// <summary>Longer than the pings need to detect a dead connection.</summary>
     private static readonly TimeSpan _probeLimit = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _end = new();
 
     /// <param name="options">The node's options.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="known">The members as they are at the moment.</param>
+    /// <param name="known">Returns the current members.</param>
     public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> known)
     {
         (_node, _security, _time) = (options.Node, options.Security, time);
@@ -59,7 +63,7 @@ internal sealed class Forwarder : IDisposable
         }
     }
 
-    /// <summary>Sends a request to the leader and relays its answer.</summary>
+    /// <summary>Sends a request to the leader and relays its response.</summary>
     public ValueTask<Forwarded> SendAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline) =>
         NodeTrace.IsOn ? ForwardSpan.TellAsync(this, call, leader, body, deadline) : RelayAsync(call, leader, body, deadline);
 
@@ -77,7 +81,7 @@ internal sealed class Forwarder : IDisposable
         NodeTrace.Propagate(request, call.Request.Headers);
         HttpResponseMessage answer;
         byte[]? whole = null;
-        // A write goes its way whether its client stays or not; who waits for something waits for its client's sake.
+        // A write continues even if its client disconnects. A request that only waits is cancelled with its client.
         using var left = call.IsRepeatable
             ? CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, call.Aborted, call.Api.Health.Ending)
             : null;
@@ -91,6 +95,8 @@ internal sealed class Forwarder : IDisposable
                 return Forwarded.NothingDone;
             }
 
+            // For a retry whose first attempt may have been applied, an error settles nothing unless it is the stored
+            // outcome.
             if (Write.IsInDoubt(call) && !answer.IsSuccessStatusCode && !answer.Headers.Contains(HeaderNames.Replayed))
             {
                 answer.Dispose();
@@ -102,7 +108,7 @@ internal sealed class Forwarder : IDisposable
                 whole = await answer.Content.ReadAsByteArrayAsync(limit);
             }
         }
-        // A connection that breaks while it is made comes bare, as what the socket says.
+        // A connection that breaks while it is being opened throws the socket's exception unwrapped.
         catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
             return content is { Begun: false } ? Forwarded.NothingDone : Forwarded.Unknown;
@@ -112,7 +118,8 @@ internal sealed class Forwarder : IDisposable
         {
             if (call.AwaitsOwnWrite && answer.IsSuccessStatusCode)
             {
-                // The write is done either way, so its answer stands if this takes too long. The next leader will do.
+                // The write is applied either way, so its response is relayed even if this wait times out. A later
+                // leader can confirm it too.
                 using var rest = Deadline.Start(deadline.Left, call.Node.Time);
                 _ = await call.Node.Gate.ConfirmAsync(rest.Token);
             }
@@ -134,9 +141,11 @@ internal sealed class Forwarder : IDisposable
         return Forwarded.Answered;
     }
 
-    /// <summary>Asks another node something small that each answers by itself.</summary>
-    /// <returns>The body of its answer.</returns>
-    /// <exception cref="HttpRequestException">It could not be asked, answered with a refusal, or too much.</exception>
+    /// <summary>Sends a small GET that another node serves from its own state.</summary>
+    /// <returns>The body of its response.</returns>
+    /// <exception cref="HttpRequestException">
+    /// The node is unreachable, responded with an error, or sent too much.
+    /// </exception>
     public async ValueTask<byte[]> AskAsync(Member other, string target, CancellationToken limit)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(Addresses.Show(_security.AddressOf(other.Url)) + target, _verbatim))
@@ -152,10 +161,10 @@ internal sealed class Forwarder : IDisposable
         return await answer.Content.ReadAsByteArrayAsync(limit);
     }
 
-    /// <summary>Makes a POST to the leader on a client's behalf, for another protocol to fill in.</summary>
-    /// <param name="leader">Who is to answer.</param>
+    /// <summary>Creates a POST to the leader on a client's behalf, for another protocol to fill in.</summary>
+    /// <param name="leader">The leader.</param>
     /// <param name="path">The path.</param>
-    /// <param name="shown">By what the client says who it is.</param>
+    /// <param name="shown">The client's credentials.</param>
     public HttpRequestMessage PostTo(Member leader, string path, Credentials shown)
     {
         var request = new HttpRequestMessage(HttpMethod.Post, new Uri(Addresses.Show(_security.AddressOf(leader.Url)) + path, _verbatim))
@@ -175,8 +184,8 @@ internal sealed class Forwarder : IDisposable
     }
 
     /// <summary>
-    /// Opens a request's WebSocket at the leader. It gets a connection of its own, so that an editor that stalls holds
-    /// up no forwarded request.
+    /// Opens a request's WebSocket at the leader. It gets its own connection, so that a stalled editor blocks no
+    /// forwarded request.
     /// </summary>
     /// <returns>The socket, or why there is none.</returns>
     public async ValueTask<(WebSocket? Socket, Problem? Refusal)> OpenSocketAsync(
@@ -207,10 +216,10 @@ internal sealed class Forwarder : IDisposable
         }
     }
 
-    /// <summary>Sends what <see cref="PostTo"/> made.</summary>
+    /// <summary>Sends a request that <see cref="PostTo"/> created.</summary>
     public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation) => _http.SendAsync(request, cancellation);
 
-    /// <summary>Tries the leader's HTTP port until this is disposed.</summary>
+    /// <summary>Starts probing the leader's HTTP port, until this is disposed.</summary>
     public LeaderApiWatch Watch(IClusterStatus cluster, ILogger log)
     {
         var watch = new LeaderApiWatch(
@@ -221,7 +230,7 @@ internal sealed class Forwarder : IDisposable
         return watch;
     }
 
-    /// <summary>Asks a node for a sign of life.</summary>
+    /// <summary>Probes a node's HTTP port.</summary>
     /// <returns>Why no connection can be made; null otherwise, also when the node is only slow.</returns>
     internal async Task<string?> ProbeAsync(Member other, TimeSpan timeLimit, CancellationToken end)
     {
@@ -232,7 +241,8 @@ internal sealed class Forwarder : IDisposable
                 Version = HttpVersion.Version20,
                 VersionPolicy = HttpVersionPolicy.RequestVersionExact,
             };
-            // Headers as those of a write: the other node's server has code of its own for such, which is compiled at the first.
+            // Send the headers of a forwarded write, so that the other node compiles its code for them before the first
+            // real one.
             request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(_between));
             request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
             using var limit = new TimeLimit(timeLimit, _time, end);
@@ -262,7 +272,10 @@ internal sealed class Forwarder : IDisposable
         _end.Dispose();
     }
 
-    /// <summary>Keeps a connection to a node that may lead one day: the first write after an election needn't wait for it.</summary>
+    /// <summary>
+    /// Keeps a connection open to a node that may become the leader, so that the first write after an election need not
+    /// wait for one.
+    /// </summary>
     private async Task KeepConnectedAsync(Member other, CancellationToken end)
     {
         try
@@ -275,7 +288,7 @@ internal sealed class Forwarder : IDisposable
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // This node stops.
+            // This node is stopping.
         }
     }
 
@@ -290,7 +303,7 @@ internal sealed class Forwarder : IDisposable
             }
         }
 
-        // Who asks is decided by the leader too: a token that this node has not heard of yet, or not forgotten, is no different there.
+        // The leader authenticates the caller again, so it does not matter if this node's tokens are stale.
         if (call.Request.Headers.Authorization is { Count: > 0 } authorization)
         {
             request.Headers.TryAddWithoutValidation("Authorization", (IEnumerable<string?>)authorization);
@@ -300,7 +313,7 @@ internal sealed class Forwarder : IDisposable
             TellCaller(request, HttpCredentials.OfCertificate(call.Request, _security));
         }
 
-        // The holder of a placed row must know a repeat, or a sum would count twice.
+        // The replica of a placed row must recognize a retry, or a sum would count twice.
         if (call.Request.Headers.TryGetValue(HeaderNames.IdempotencyRepeat, out var repeat))
         {
             request.Headers.TryAddWithoutValidation(HeaderNames.IdempotencyRepeat, (IEnumerable<string?>)repeat);
@@ -329,7 +342,7 @@ internal sealed class Forwarder : IDisposable
         }
     }
 
-    /// <summary>Says for whom this node asks, where a certificate says so to nobody but this node.</summary>
+    /// <summary>Names a caller that authenticated with a client certificate, which only this node can see.</summary>
     private void TellCaller(HttpRequestMessage request, in Credentials shown)
     {
         if (shown.Name is { } name && _security.Admins is not null)
@@ -378,7 +391,7 @@ internal sealed class Forwarder : IDisposable
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
         {
-            // Part of the answer is out: ending the connection early is the only way to say that it is not all.
+            // Part of the response was sent, so closing the connection is the only way to signal that it is incomplete.
             call.Abort();
         }
     }

@@ -2,10 +2,13 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Tries the leader's HTTP port, which forwarding needs. Consensus tries only its peer port.</summary>
+/// <summary>
+/// Periodically checks that this node can connect to the leader's HTTP port, which forwarding needs. Consensus checks
+/// only the peer port.
+/// </summary>
 /// <param name="leader">Finds the leader; null when none is known, or this node leads.</param>
-/// <param name="probe">Says why no connection to a node can be made; null when it is not known to fail.</param>
-/// <param name="log">Told when the leader becomes unreachable.</param>
+/// <param name="probe">Returns why no connection to a node can be made; null when it is not known to fail.</param>
+/// <param name="log">Gets a warning when the leader becomes unreachable.</param>
 internal sealed partial class LeaderApiWatch(
     Func<Member?> leader, Func<Member, CancellationToken, Task<string?>> probe, ILogger log)
 {
@@ -19,7 +22,7 @@ internal sealed partial class LeaderApiWatch(
     public string? WhyNot(string id) =>
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == id ? failure.Why : null;
 
-    /// <summary>Tries it now and then, until it is told to stop.</summary>
+    /// <summary>Probes the leader periodically until it is cancelled.</summary>
     public async Task RunAsync(TimeProvider time, CancellationToken stop)
     {
         while (true)
@@ -29,7 +32,7 @@ internal sealed partial class LeaderApiWatch(
         }
     }
 
-    /// <summary>Tries it once.</summary>
+    /// <summary>Probes the leader once.</summary>
     public async Task TryAsync(CancellationToken stop)
     {
         if (leader() is not { } other || await probe(other, stop) is not { } cause)

@@ -9,10 +9,13 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary><c>GET</c>, <c>PUT</c> and <c>DELETE</c> of one row of a table without a leader.</summary>
+/// <summary>
+/// The HTTP handlers and responses for one row of a table without a leader. They parse the request, and call
+/// <see cref="CopyRowRequests"/>.
+/// </summary>
 internal static class CopiedRow
 {
-    /// <summary>Shows a row.</summary>
+    /// <summary>Reads a row.</summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
         RowOptions options = default;
@@ -31,7 +34,7 @@ internal static class CopiedRow
     public static ValueTask PutAsync(Call call, Table table) =>
         Routes.ReadKey(call, out var key) is { } problem ? call.RefuseAsync(problem) : PutAsync(call, table, key);
 
-    /// <summary>Writes a row under a key; null has one made.</summary>
+    /// <summary>Writes a row under a key; if that is null, a key is generated.</summary>
     public static async ValueTask PutAsync(Call call, Table table, byte[]? key)
     {
         RowOptions options = default;

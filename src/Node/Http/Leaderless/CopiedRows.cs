@@ -49,7 +49,7 @@ internal static class CopiedRows
 
             if (await scan.FetchAsync() is not null)
             {
-                // What is out can't be taken back.
+                // Part of the response is already sent, so aborting is the only way to report the error.
                 call.Abort();
                 return;
             }
@@ -65,9 +65,9 @@ internal static class CopiedRows
         await SlicedAnswer.EndAsync(call, share);
     }
 
-    /// <summary>Makes a row and its key: the body is its value.</summary>
+    /// <summary>Creates a row with a generated key. The body is its value.</summary>
     public static ValueTask PostAsync(Call call, Table table) => CopiedRow.PutAsync(call, table, key: null);
 
-    /// <summary>Refuses to remove a range.</summary>
+    /// <summary>Rejects the delete of a range.</summary>
     public static ValueTask DeleteAsync(Call call, Table table) => call.RefuseAsync(CopyRefusals.NoRangeDelete(table));
 }

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Http.Leaderless;
 /// <summary>Reads the headers and parameters of requests for tables without a leader.</summary>
 internal static class CopyParameters
 {
-    /// <summary>Takes a term.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <summary>Parses one option into <paramref name="options"/>.</summary>
+    /// <returns>The validation error; null if it is valid.</returns>
     public static Problem? Set(CopyOptions options, RequestOption term, string name, string value)
     {
         switch (term)
@@ -28,8 +28,8 @@ internal static class CopyParameters
         }
     }
 
-    /// <summary>Reads how long a row is to be there: 0 for ever, and null when the request does not say.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <summary>Reads the row's TTL: 0 for no expiry, and null if not specified.</summary>
+    /// <returns>The validation error; null if it is valid.</returns>
     public static Problem? ReadTtl(Call call, out long? milliseconds)
     {
         var ttl = call.Query.Take("ttl");
@@ -39,17 +39,19 @@ internal static class CopyParameters
             : Problem.Malformed("ttl", $"ttl is {RowTtl.Form}, not '{ttl}'");
     }
 
-    /// <summary>Refuses a put that names a lease; null when it names none.</summary>
+    /// <summary>Rejects a put that names a lease; null when it names none.</summary>
     public static Problem? RefuseLease(Call call) => call.Query.Take("lease") is null
         ? null
         : Problem.Malformed(
             "lease", "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m");
 
-    /// <summary>What the client says of earlier attempts; null when it says nothing.</summary>
+    /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
     public static Repetition? RepetitionOf(Call call) =>
         (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? Repetition.Parse(text) : null;
 
-    /// <summary>Takes the number of copies that the client counts on.</summary>
+    /// <summary>
+    /// Reads the parameter <c>n</c>: the number of replicas that the client expects the table to have.
+    /// </summary>
     public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;
 
     private static int? CountOf(string value) => value switch

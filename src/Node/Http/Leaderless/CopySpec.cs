@@ -5,7 +5,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary>Describes the routes about the copies of tables, and where those are.</summary>
+/// <summary>The OpenAPI description of the routes about the replicas of tables and their placement.</summary>
 internal static class CopySpec
 {
     public static EndpointSpec Get() => new("getTableCopies", "Returns what each node has of a table without a leader.")

@@ -4,15 +4,18 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary>Answers a request for rows of a table that has no leader.</summary>
+/// <summary>Serves a request for rows of a table that has no leader.</summary>
 internal delegate ValueTask LeaderlessHandler(Call call, Table table);
 
-/// <summary>Sends a request for rows to whoever serves its table.</summary>
+/// <summary>
+/// Dispatches a request for rows by the kind of its table: with a leader, without one, or shared with a home at another
+/// site.
+/// </summary>
 internal static class ServedBy
 {
-    /// <summary>Chooses by the table in the path.</summary>
-    /// <param name="leader">Answers for tables whose rows the leader writes, and for those that this node does not know.</param>
-    /// <param name="copies">Answers for the others.</param>
+    /// <summary>Builds a handler that chooses by the table in the path.</summary>
+    /// <param name="leader">The handler for tables with a leader, and for tables that this node does not know.</param>
+    /// <param name="copies">The handler for tables without a leader.</param>
     public static Handler Table(Handler leader, LeaderlessHandler copies)
     {
         Handler here = call =>
@@ -29,7 +32,9 @@ internal static class ServedBy
             : here(call);
     }
 
-    /// <summary>Refuses what a request asks of copies, where there is no table that has none but copies.</summary>
+    /// <summary>
+    /// Rejects options that are only valid for a table without a leader; null if the request has none.
+    /// </summary>
     public static Problem? Refuse(Call call) => Stated(call) is { } term
         ? Problem.Malformed(term, $"{term} is about the replicas of a table without a leader, and this is none; nothing was done")
         : null;
@@ -38,7 +43,7 @@ internal static class ServedBy
         call.Options.Copies?.First ?? (call.Query.Has("conflicts") ? "conflicts" : null);
 
     /// <summary>
-    /// The table of a patch or of a write with a ttl, if this node does not know it. It may have been made a moment
+    /// The table of a patch or of a write with a ttl, if this node does not know it. It may have been created a moment
     /// ago, and the kinds of tables take different forms of these requests.
     /// </summary>
     private static string? UnknownTable(Call call) =>
@@ -57,10 +62,20 @@ internal static class ServedBy
     private static Table? Find(Call call) =>
         RequestRouter.HasLeaderless(call.Api) && TablePath.Read(call, out var name) is null ? RequestRouter.Leaderless(call.Api, name) : null;
 
-    /// <summary>The request says what it wants of the copies, so its table was made a moment ago, or has a leader: this node finds out.</summary>
+    /// <summary>
+    /// The request has an option for tables without a leader, but this node knows no such table. Either it was just
+    /// created or it has a leader, so the newest definition decides.
+    /// </summary>
     private static async ValueTask FindNewestAsync(Call call, LeaderlessHandler copies)
     {
-        await (TablePath.Read(call, out var name) is not null ? call.RefuseAsync(Refuse(call)!) : await RequestRouter.FindNewestAsync(call, name) switch
+        if (TablePath.Read(call, out var name) is not null)
+        {
+            await call.RefuseAsync(Refuse(call)!);
+            return;
+        }
+
+        var newest = await RequestRouter.FindNewestAsync(call, name);
+        await (newest switch
         {
             null => call.RefuseAsync(TableChecks.Absent(name)),
             { Definition.Leaderless: not null } table => copies(call, table),

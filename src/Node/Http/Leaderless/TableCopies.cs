@@ -4,10 +4,13 @@ using RaftCluster.Node.Configuration;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary><c>/v1/tables/{table}/copies</c>: what each node has of a table without a leader; <c>POST</c> compares the copies, and has each get what it lacks.</summary>
+/// <summary>
+/// <c>/v1/tables/{table}/copies</c>: <c>GET</c> reports each node's replica of a table without a leader. <c>POST</c>
+/// compares the replicas, and repairs the differences.
+/// </summary>
 internal static class TableCopies
 {
-    /// <summary>Shows what each node has.</summary>
+    /// <summary>Reports the state of each node's replica.</summary>
     public static ValueTask GetAsync(Call call) =>
         ReadTable(call, out var table) is { } problem ? call.RefuseAsync(problem) : CopyTableRequests.SurveyAsync(call, table);
 
@@ -22,7 +25,7 @@ internal static class TableCopies
         return AnswerJson.EndAsync(call, new(table, items), AnswerJson.Default.CopiesBody);
     }
 
-    /// <summary>Compares now.</summary>
+    /// <summary>Compares the replicas now.</summary>
     public static ValueTask PostAsync(Call call) => call.Query.TakeSwitch("accept-loss", out var acceptsLoss) is { } unclear ? call.RefuseAsync(unclear)
         : ReadTable(call, out var table) is { } problem ? call.RefuseAsync(problem)
         : CopyTableRequests.CompareAsync(call, table, acceptsLoss);

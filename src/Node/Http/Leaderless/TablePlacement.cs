@@ -6,15 +6,20 @@ using RaftCluster.Node.Leaderless;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary>Where the rows of a placed table are, and <c>/v1/placement</c>, which pauses their moves.</summary>
+/// <summary>
+/// The HTTP handlers that report which members own the partitions of a placed table, pause partition moves, and load
+/// the rows of a backup.
+/// </summary>
 internal static class TablePlacement
 {
     private const int MaximumBody = 4096;
 
-    /// <summary>Several records of the greatest length may have been merged into one.</summary>
+    /// <summary>
+    /// The maximum length of a body with rows. One record may be the merge of several records of the maximum length.
+    /// </summary>
     private const int MostRows = 28 << 20;
 
-    /// <summary>Answers <c>GET /v1/tables/{table}/placement</c>.</summary>
+    /// <summary>Serves <c>GET /v1/tables/{table}/placement</c>.</summary>
     public static ValueTask GetAsync(Call call)
     {
         var showsLayout = false;
@@ -26,7 +31,7 @@ internal static class TablePlacement
             : PlacementRequests.ReportAsync(call, table, showsLayout);
     }
 
-    /// <summary>Answers <c>GET /v1/tables/{table}/holders/{key}</c>.</summary>
+    /// <summary>Serves <c>GET /v1/tables/{table}/holders/{key}</c>.</summary>
     public static ValueTask GetHoldersAsync(Call call)
     {
         byte[] key = [];
@@ -34,7 +39,7 @@ internal static class TablePlacement
         return problem is not null ? call.RefuseAsync(problem) : PlacementRequests.LocateAsync(call, table, key);
     }
 
-    /// <summary>Answers <c>PUT /v1/placement</c>.</summary>
+    /// <summary>Serves <c>PUT /v1/placement</c>.</summary>
     public static async ValueTask PutAsync(Call call)
     {
         var (problem, request) = call.Query.RefuseRest() is { } unknown
@@ -51,7 +56,7 @@ internal static class TablePlacement
         }
     }
 
-    /// <summary>Answers <c>POST /v1/placement/rows</c>.</summary>
+    /// <summary>Serves <c>POST /v1/placement/rows</c>.</summary>
     public static async ValueTask LoadAsync(Call call)
     {
         var (problem, body) = call.Query.RefuseRest() is { } unknown

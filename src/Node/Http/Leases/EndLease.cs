@@ -2,10 +2,13 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Leases;
 
-/// <summary><c>DELETE /v1/leases/{id}</c>: ends a lease; its rows go, and the locks it holds or waits for.</summary>
+/// <summary>
+/// <c>DELETE /v1/leases/{id}</c>: ends a lease. That removes its rows, and releases the locks that it holds or waits
+/// for.
+/// </summary>
 internal static class EndLease
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()

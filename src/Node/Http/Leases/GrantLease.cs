@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Leases;
 
-/// <summary><c>POST /v1/leases</c> <c>{"ttl":"10s","owner":"…"}</c>: makes a lease.</summary>
+/// <summary><c>POST /v1/leases</c> <c>{"ttl":"10s","owner":"…"}</c>: creates a lease.</summary>
 internal static class GrantLease
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if ((call.Query.RefuseRest() ?? LeasePath.RefuseOptions(call.Options)) is { } wrong)

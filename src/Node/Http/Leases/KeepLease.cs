@@ -4,10 +4,12 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leases;
 
-/// <summary><c>PUT /v1/leases/{id}</c>: a keep-alive. It has a full term from before the request reached the leader.</summary>
+/// <summary>
+/// <c>PUT /v1/leases/{id}</c>: renews a lease for its full TTL, counted from before the request reached the leader.
+/// </summary>
 internal static class KeepLease
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()

@@ -8,10 +8,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Leases;
 
-/// <summary><c>GET /v1/leases/{id}</c>: a lease, what is left of it, which the leader alone knows, and what is on it.</summary>
+/// <summary>
+/// <c>GET /v1/leases/{id}</c>: a lease with its rows, its locks and its remaining time, which only the leader knows.
+/// </summary>
 internal static class ReadLease
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LeasePath.Read(call, out var id) ?? call.Query.RefuseRest()

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Http.Leases;
 /// <summary><c>GET /v1/leases</c> and <c>HEAD</c>: all leases page by page, or some by their ids.</summary>
 internal static class ReadLeases
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var (ids, start, limit) = (call.Query.Take("ids"), call.Query.Take("start"), call.Query.Take("limit"));
@@ -52,10 +52,10 @@ internal static class ReadLeases
         return AnswerJson.EndAsync(call, new(page.Revision, items, next), AnswerJson.Default.LeaseListBody);
     }
 
-    /// <summary>The milliseconds that the leases of an answer's rows have left, by their ids.</summary>
+    /// <summary>Returns the remaining milliseconds of the leases of a response's rows, by lease id.</summary>
     /// <param name="call">The read.</param>
     /// <param name="ids">The leases.</param>
-    /// <param name="revision">A revision by which all of them were made.</param>
+    /// <param name="revision">A revision by which all of them were created.</param>
     public static ValueTask<Dictionary<long, long>> TimesAsync(Call call, IEnumerable<long> ids, long revision) =>
         call.Api.LeaseTimes.OfAsync(
             call,

@@ -6,13 +6,16 @@ using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 
-/// <summary>Answers one request.</summary>
+/// <summary>Handles one request.</summary>
 /// <param name="http">The request.</param>
 /// <param name="lacksSlot">Whether its connection has not reserved memory for it yet.</param>
 internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 
-/// <summary>Gives each request of the server to who answers it. A connection's requests share one context, one after the other.</summary>
-/// <param name="answer">Answers one request.</param>
+/// <summary>
+/// The adapter that passes each of Kestrel's requests to the handler. The successive requests of a connection reuse one
+/// context.
+/// </summary>
+/// <param name="answer">Handles one request.</param>
 internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<ServedContext>
 {
     /// <inheritdoc/>
@@ -35,27 +38,27 @@ internal sealed class ApiApplication(RequestHandler answer) : IHttpApplication<S
     public void DisposeContext(ServedContext context, Exception? exception) => context.End();
 }
 
-/// <summary>What a connection's requests share.</summary>
-/// <param name="features">What the server says of the first one.</param>
+/// <summary>The context that a connection's successive requests reuse.</summary>
+/// <param name="features">The server's features of the first request.</param>
 internal sealed class ServedContext(IFeatureCollection features)
 {
     private readonly HeldConnection? _connection = features.Get<HeldConnection>();
     private readonly IHttp2StreamIdFeature? _stream = features.Get<IHttp2StreamIdFeature>();
 
-    /// <summary>The request that is being answered.</summary>
+    /// <summary>The current request.</summary>
     public DefaultHttpContext Http { get; } = new(features);
 
-    /// <summary>Whether its connection has yet to reserve something for it.</summary>
+    /// <summary>Whether its connection has yet to make a reservation for it.</summary>
     public bool LacksSlot => _connection is { LacksSlots: true } or { LacksOwner: true };
 
-    /// <summary>A request begins.</summary>
+    /// <summary>Starts a request.</summary>
     public void Begin(IFeatureCollection request)
     {
         Http.Initialize(request);
         _connection?.Begin();
     }
 
-    /// <summary>It has been answered.</summary>
+    /// <summary>Ends the request after its response.</summary>
     public void End()
     {
         Http.Uninitialize();

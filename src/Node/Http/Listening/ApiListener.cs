@@ -7,8 +7,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// The HTTP server alone. A web host around it would have containers, configuration and middleware made at each start of a node,
-/// and a scope and two events of its own at each request.
+/// Runs Kestrel for the HTTP API without a web host. A host would build containers, configuration and middleware at
+/// each start of a node, and add a scope and two events to each request.
 /// </summary>
 internal sealed class ApiListener : IDisposable
 {
@@ -16,13 +16,13 @@ internal sealed class ApiListener : IDisposable
 
     private ApiListener(KestrelServer server) => _server = server;
 
-    /// <summary>Starts to listen, for HTTP/1.1 and HTTP/2 on one port.</summary>
-    /// <param name="address">Where.</param>
-    /// <param name="answer">Answers one request.</param>
+    /// <summary>Starts listening for HTTP/1.1 and HTTP/2 on one port.</summary>
+    /// <param name="address">The address to listen on.</param>
+    /// <param name="answer">Handles one request.</param>
     /// <param name="logging">Where the server logs.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="places">The places for connections.</param>
-    /// <param name="protection">What is not spoken in clear; null when everything is.</param>
+    /// <param name="places">The limit on connections.</param>
+    /// <param name="protection">The TLS settings; null for plaintext only.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     public static async Task<ApiListener> StartAsync(
         IPEndPoint address, RequestHandler answer, ILoggerFactory logging, TimeProvider time, ConnectionPlaces places, PortProtection? protection = null)
@@ -36,7 +36,7 @@ internal sealed class ApiListener : IDisposable
 
         if (protection is { Clear: null })
         {
-            // With TLS client and server agree on the version of HTTP: no connection need be dealt to one of several listeners.
+            // With TLS, client and server negotiate the version of HTTP, so one listener is enough.
             options.Listen(address, Secure);
             return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(answer), logging));
         }
@@ -78,8 +78,8 @@ internal sealed class ApiListener : IDisposable
         }
     }
 
-    /// <summary>Stops to listen and lets what is under way finish.</summary>
-    /// <param name="cancellation">Cancelled when what is still under way is to be cut off.</param>
+    /// <summary>Stops listening, and lets running requests finish.</summary>
+    /// <param name="cancellation">Cancelled when the remaining requests should be aborted.</param>
     public Task StopAsync(CancellationToken cancellation) => _server.StopAsync(cancellation);
 
     /// <inheritdoc/>
@@ -88,15 +88,15 @@ internal sealed class ApiListener : IDisposable
     private static KestrelServerOptions Options()
     {
         var kestrel = new KestrelServerOptions { AddServerHeader = false };
-        // An address that is longer than it may be (see Dispatcher) is read all the same: the server would refuse it without a word.
+        // Accept URLs beyond our own limit (see Dispatcher), because Kestrel would reject them without an explanation.
         kestrel.Limits.MaxRequestLineSize = 16 * Dispatcher.LongestAddress;
         kestrel.Limits.Http2.MaxRequestHeaderFieldSize = 2 * Dispatcher.LongestAddress;
-        // Each handler has its own limit. What is a little over it is still taken from the connection, for a client that
-        // sends on would otherwise meet a closed connection before it reads the refusal.
+        // Each handler has its own limit. A somewhat longer body is still read, or a client that is still sending would
+        // meet a closed connection before it reads the rejection.
         kestrel.Limits.MaxRequestBodySize = 16 * RequestBody.Longest;
-        // An etcd client that has as many streams waits in silence until one ends.
+        // An etcd client that reaches this limit waits silently until a stream ends.
         kestrel.Limits.Http2.MaxStreamsPerConnection = 10_000;
-        // A client that was cut off leaves a connection that looks alive, and an etcd client's streams may be silent for days.
+        // Pings detect dead connections, because an etcd client's streams may be idle for days.
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromMinutes(1);
         kestrel.Limits.Http2.KeepAlivePingTimeout = TimeSpan.FromMinutes(1);
         kestrel.Limits.Http2.InitialConnectionWindowSize = 4 << 20;

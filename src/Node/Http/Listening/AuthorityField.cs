@@ -2,7 +2,10 @@ using System.Text;
 
 namespace RaftCluster.Node.Http.Listening;
 
-/// <summary>Finds <c>:authority</c> in a header block of HTTP/2 (RFC 7541), where it is written out.</summary>
+/// <summary>
+/// Finds a literal <c>:authority</c> in an HTTP/2 header block. It is a minimal HPACK decoder (RFC 7541) for
+/// <see cref="AuthorityReader"/>.
+/// </summary>
 internal static class AuthorityField
 {
     private const int Index = 1;
@@ -10,19 +13,23 @@ internal static class AuthorityField
     private const int LongestCode = 13;
 
     /// <summary>
-    /// The letters of the Huffman codes, in the order of their codes: 10 of five bits, 26 of six, 32 of seven, 6 of
+    /// The characters of the Huffman codes, in the order of their codes: 10 of five bits, 26 of six, 32 of seven, 6 of
     /// eight, 5 of ten, 3 of eleven, 2 of twelve, and 6 of thirteen.
     /// </summary>
     private const string Letters =
         "012aceiost %-./3456789=A_bdfghlmnpru:BCDEFGHIJKLMNOPQRSTUVWYjkqvwxyz&*,;XZ!\"()?'+|#>\0$@[]~";
 
-    /// <summary>Finds it.</summary>
-    /// <returns>Where its value is, with the length before it, and the value; null when it is not there, or has letters that no address has.</returns>
+    /// <summary>Finds the field in a header block.</summary>
+    /// <returns>
+    /// The position of its value including the length prefix, and the value; null when it is missing, or has characters
+    /// that no address has.
+    /// </returns>
     public static (Range At, string Value)? Find(ReadOnlySpan<byte> block)
     {
         for (var at = 0; at < block.Length;)
         {
-            // A field of a table, a new literal for the table, the table's size, or a literal for this time.
+            // The prefix length of an indexed field, a literal with indexing, a table size update, or a literal without
+            // indexing.
             var bits = block[at] switch { >= 0x80 => 7, >= 0x40 => 6, >= 0x20 => 5, _ => 4 };
             if (!TryReadNumber(block, ref at, bits, out var index))
             {

@@ -7,8 +7,8 @@ using Microsoft.AspNetCore.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Passes on an HTTP/2 client's bytes, with <c>:authority</c> as a name. Clients of etcd 3.4 write an address there, with <c>http://</c>, when
-/// they ask one server for its status. etcd takes that, and Kestrel would end the stream.
+/// Filters an HTTP/2 client's bytes, and removes a scheme from <c>:authority</c>. Clients of etcd 3.4 put a URL with
+/// <c>http://</c> there when they query one server's status. etcd accepts that, but Kestrel would reset the stream.
 /// </summary>
 /// <param name="input">What the client sends.</param>
 internal sealed class AuthorityReader(PipeReader input) : PipeReader
@@ -19,7 +19,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private const byte Padded = 8;
     private const byte Priority = 0x20;
 
-    /// <summary>Frames that were looked at, and not yet consumed.</summary>
+    /// <summary>Frames that were inspected, and not yet consumed.</summary>
     private readonly ArrayBufferWriter<byte> _frames = new();
 
     private ReadOnlySequence<byte> _shown;
@@ -28,17 +28,17 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private bool _hasBegun;
     private bool _hasAddress;
 
-    /// <summary>Whether what was read last is of <see cref="_frames"/>.</summary>
+    /// <summary>Whether the last read returned <see cref="_frames"/> rather than the input's buffer.</summary>
     private bool _isOwn;
 
-    /// <summary>Whether nothing need be looked at any more: then everything goes on as it comes.</summary>
+    /// <summary>Whether nothing needs inspecting any more, so that all bytes pass through unchanged.</summary>
     private bool _isPlain;
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     private bool IsEmpty => _consumed == _frames.WrittenCount;
 
-    /// <summary>Puts it between a connection and the server.</summary>
+    /// <summary>The connection middleware that installs the reader.</summary>
     public static ConnectionDelegate Before(ConnectionDelegate next) => connection =>
     {
         connection.Transport = new DuplexPipe(new AuthorityReader(connection.Transport.Input), connection.Transport.Output);
@@ -124,7 +124,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         return new ReadResult(_shown, isCanceled, isCompleted);
     }
 
-    /// <summary>Takes the frames that are there whole.</summary>
+    /// <summary>Moves the complete frames from the input to <see cref="_frames"/>.</summary>
     private void Take(in ReadResult read)
     {
         var rest = read.Buffer;
@@ -135,7 +135,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
         if ((_isPlain || read.IsCompleted) && !rest.IsEmpty)
         {
-            // What was looked at goes first, and what is behind it must not overtake it.
+            // Buffer the rest too, so that it does not overtake the inspected frames.
             foreach (var part in rest)
             {
                 _frames.Write(part.Span);
@@ -175,7 +175,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         rest.Slice(0, HeaderLength).CopyTo(header);
         var length = HeaderLength + (BinaryPrimitives.ReadInt32BigEndian(header) >>> 8);
 
-        // The server refuses a longer frame by its header. To wait for its end would take any amount of memory.
+        // The server rejects a longer frame by its header. Waiting for its end could take any amount of memory.
         _isPlain = length > HeaderLength + LongestPayload;
         if (_isPlain || rest.Length < length)
         {
@@ -187,7 +187,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         {
             var headers = frame.ToArray();
             var changed = ByName(headers);
-            // Who names the server by a name at first goes on to do so.
+            // A client whose first request has a plain host name will keep doing so.
             _hasAddress |= changed is not null;
             _isPlain = !_hasAddress;
             _frames.Write(changed ?? headers);
@@ -204,7 +204,9 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         return true;
     }
 
-    /// <summary>A frame of headers with a name in the place of an address; null when it has none.</summary>
+    /// <summary>
+    /// Returns the HEADERS frame with the scheme removed from its authority; null if there is none to remove.
+    /// </summary>
     private static byte[]? ByName(byte[] frame)
     {
         var begin = HeaderLength + ((frame[4] & Padded) != 0 ? 1 : 0) + ((frame[4] & Priority) != 0 ? 5 : 0);

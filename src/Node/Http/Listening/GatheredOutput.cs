@@ -6,18 +6,19 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Sends the answers of an HTTP/2 connection together. The server flushes each answer by itself, and a write to a socket costs more than
-/// a small read does. So a flush goes behind the work that waits already, which adds its answers.
+/// Batches the responses of an HTTP/2 connection into fewer socket writes. The server flushes each response separately,
+/// and a socket write costs more than a small read does. So a flush is queued behind the work that is already waiting,
+/// which can add its responses first.
 /// </summary>
 internal static class GatheredOutput
 {
     private static readonly PipeOptions _options = new(
         readerScheduler: new BehindWaitingWork(), writerScheduler: PipeScheduler.ThreadPool, useSynchronizationContext: false);
 
-    /// <summary>How long a client has to take the last answers of a connection that ends.</summary>
+    /// <summary>How long a client has to read the last responses of a connection that ends.</summary>
     private static readonly TimeSpan _lastBytes = TimeSpan.FromMinutes(1);
 
-    /// <summary>Puts it between a connection and the server.</summary>
+    /// <summary>The connection middleware that installs the batching.</summary>
     public static ConnectionDelegate Before(ConnectionDelegate next) => async connection =>
     {
         if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } tls && !tls.ApplicationProtocol.Span.SequenceEqual("h2"u8))

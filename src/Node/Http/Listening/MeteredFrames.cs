@@ -6,8 +6,9 @@ using RaftCluster.Node.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// The input of an HTTP/2 connection. Without memory for its unread bytes, the connection receives nothing until its
-/// requests have read some. So it holds up only itself, and a request that reads always goes on.
+/// Meters the input of an HTTP/2 connection. When the budget has no memory for its unread bytes, the connection
+/// receives nothing until its requests have read some. So it blocks only itself, and a request that reads always makes
+/// progress.
 /// </summary>
 /// <param name="input">What the client sends.</param>
 /// <param name="unread">Counts the bytes by request.</param>
@@ -67,8 +68,8 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
         }
     }
 
-    /// <summary>Takes bytes up to the end of the preface, of a frame's header or of its payload.</summary>
-    /// <returns>How many it took.</returns>
+    /// <summary>Consumes bytes up to the end of the preface, of a frame's header or of its payload.</summary>
+    /// <returns>The number of bytes consumed.</returns>
     private int Take(ReadOnlySpan<byte> bytes)
     {
         var end = _arrived switch

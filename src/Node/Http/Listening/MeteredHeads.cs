@@ -6,8 +6,8 @@ using RaftCluster.Node.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// The input of an HTTP/1.1 connection. A long request line or long headers are reserved until their request ends.
-/// Without memory for them the connection is closed, because there is no request yet to reject.
+/// Meters the input of an HTTP/1.1 connection. Memory for a long request line or long headers is reserved until their
+/// request ends. If there is none, the connection is closed, because there is no request to reject yet.
 /// </summary>
 /// <param name="input">What the client sends.</param>
 /// <param name="connection">The connection.</param>

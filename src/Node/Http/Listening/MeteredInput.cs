@@ -8,15 +8,15 @@ using RaftCluster.Node.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Passes a client's bytes on to the server, and charges the connection for those that the server keeps before a
-/// request has read them. The server itself bounds them only for each connection.
+/// Passes a client's bytes to the server, and charges a memory budget for those that the server buffers before a
+/// request reads them. The server itself limits them only per connection, not in total.
 /// </summary>
 /// <param name="input">What the client sends.</param>
 internal abstract class MeteredInput(PipeReader input) : PipeReader
 {
     private ReadOnlySequence<byte> _buffer;
 
-    /// <summary>Puts it between a connection and the server.</summary>
+    /// <summary>The connection middleware that installs the meter.</summary>
     /// <param name="next">The server.</param>
     /// <param name="isHttp2">Whether a connection without TLS speaks HTTP/2.</param>
     public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2) => connection =>
@@ -66,9 +66,11 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
     /// <inheritdoc/>
     public override void Complete(Exception? exception = null) => input.Complete(exception);
 
-    /// <summary>Reserves for what the server has kept so far, before it gets more.</summary>
+    /// <summary>Reserves memory for what the server has buffered so far, before it receives more.</summary>
     protected abstract ValueTask ReserveAsync();
 
-    /// <summary>The server has consumed some bytes, and left so many for its next read.</summary>
+    /// <summary>
+    /// Records that the server has consumed some bytes, and left <paramref name="left"/> more for its next read.
+    /// </summary>
     protected abstract void Count(in ReadOnlySequence<byte> consumed, long left);
 }

@@ -3,32 +3,32 @@ using System.IO.Pipelines;
 
 namespace RaftCluster.Node.Http.Listening;
 
-/// <summary>What a connection speaks.</summary>
+/// <summary>The protocol of a connection, as its first bytes reveal it.</summary>
 internal enum Speech : byte
 {
-    /// <summary>None of the others: HTTP/1.1, or what nodes speak with each other.</summary>
+    /// <summary>None of the others: HTTP/1.1, or the protocol between nodes.</summary>
     Other = 0,
 
-    /// <summary>HTTP/2 in clear.</summary>
+    /// <summary>HTTP/2 without TLS.</summary>
     Http2 = 1,
 
     /// <summary>TLS, whatever is in it.</summary>
     Tls = 2,
 }
 
-/// <summary>Tells what a connection speaks by its first bytes, and leaves them where they are.</summary>
+/// <summary>Detects a connection's protocol from its first bytes, without consuming them.</summary>
 internal static class Opening
 {
     /// <summary>The first line of HTTP/2's connection preface (RFC 9113, 3.4). No HTTP/1 request has this verb.</summary>
     private static ReadOnlySpan<byte> Http2 => "PRI * HTTP/2.0\r\n"u8;
 
     /// <summary>
-    /// The type of a handshake's record and the first half of its version (RFC 8446, 5.1). Between nodes it would be the begin of a frame
-    /// of 790 bytes or more, and the first frame of a connection is shorter.
+    /// The type of a handshake record and the first byte of its version (RFC 8446, 5.1). Between nodes these bytes
+    /// would start a frame of 790 bytes or more, and the first frame of a connection is shorter.
     /// </summary>
     private static ReadOnlySpan<byte> Tls => [0x16, 0x03];
 
-    /// <summary>Waits until it can be told.</summary>
+    /// <summary>Waits until enough bytes have arrived to tell the protocol.</summary>
     /// <returns>Null when the connection ended first.</returns>
     public static async ValueTask<Speech?> ReadAsync(PipeReader input, CancellationToken stop)
     {

@@ -6,12 +6,19 @@ using RaftCluster.Node.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 
-/// <summary>One address whose connections are dealt to several listeners, by what they speak.</summary>
-/// <param name="apart">What has a listener of its own; all else goes to the one that owns the socket.</param>
+/// <summary>
+/// Accepts connections on one address, and dispatches each to one of several listeners by the protocol that its first
+/// bytes reveal.
+/// </summary>
+/// <param name="apart">
+/// The protocols that have their own listener. All others go to the listener that owns the socket.
+/// </param>
 /// <param name="time">The clock.</param>
 internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider time) : IAsyncDisposable
 {
-    /// <summary>How long a connection may be silent at its begin. Kestrel's own limits start when it is handed over.</summary>
+    /// <summary>
+    /// How long a new connection may send nothing. Kestrel's own limits apply only after it is dispatched.
+    /// </summary>
     private static readonly TimeSpan _silence = TimeSpan.FromMinutes(2);
 
     private readonly Dictionary<Speech, Channel<ConnectionContext>> _sides =
@@ -22,7 +29,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
     private Task _accepting = Task.CompletedTask;
     private int _underWay = 1;
 
-    /// <summary>Starts to accept.</summary>
+    /// <summary>Starts accepting connections.</summary>
     /// <returns>The listener that owns the socket.</returns>
     public IConnectionListener Start(IConnectionListener sockets)
     {
@@ -31,7 +38,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
         return new Side(this, sockets.EndPoint, _sides[Speech.Other].Reader);
     }
 
-    /// <returns>The listener of what is spoken apart.</returns>
+    /// <returns>The listener for one of the separate protocols.</returns>
     public IConnectionListener Apart(SideEndPoint endPoint) => new Side(this, endPoint, _sides[endPoint.Speech].Reader);
 
     /// <inheritdoc/>
@@ -94,7 +101,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
             connection.Abort();
             await connection.DisposeAsync();
 
-            // Silent for too long, reset by its client, or the node stops: that is no failure.
+            // A timeout, a reset by the client, or a stopping node is not a failure.
             if (ended is not (IOException or OperationCanceledException))
             {
                 throw;
@@ -106,7 +113,7 @@ internal sealed class SharedPort(IReadOnlyCollection<Speech> apart, TimeProvider
         }
     }
 
-    /// <summary>The listeners end when the last connection that was accepted has been dealt.</summary>
+    /// <summary>The listeners end when the last accepted connection has been dispatched.</summary>
     private void End()
     {
         if (Interlocked.Decrement(ref _underWay) == 0)

@@ -6,12 +6,12 @@ using RaftCluster.Node.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Listens as Kestrel's sockets do; on the addresses it is told to share, it hands each connection to the endpoint
-/// of what it speaks.
+/// A Kestrel transport that lets several protocols share a port. On the shared addresses it passes each connection to
+/// the endpoint of its protocol; on all others it listens as usual.
 /// </summary>
-/// <param name="sockets">Brings the connections.</param>
+/// <param name="sockets">The underlying socket transport.</param>
 /// <param name="shared">The addresses to share.</param>
-/// <param name="apart">What has an endpoint of its own (<see cref="SideEndPoint"/>).</param>
+/// <param name="apart">The protocols that have their own endpoint (<see cref="SideEndPoint"/>).</param>
 /// <param name="time">The clock.</param>
 internal sealed class SharedPortTransport(
     BoundedTransport sockets, IEnumerable<IPEndPoint> shared, IReadOnlyCollection<Speech> apart, TimeProvider time)

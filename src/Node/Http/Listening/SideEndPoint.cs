@@ -3,17 +3,17 @@ using System.Net;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// One side of an address on which several things are spoken. Kestrel takes one of them for each endpoint, so the connections that
-/// begin with it go to one of their own.
+/// A virtual endpoint for one protocol on a shared address. Kestrel serves only one of these protocols on each
+/// endpoint, so each protocol gets its own.
 /// </summary>
-/// <param name="shared">The address that the sides share.</param>
-/// <param name="speech">What this one speaks.</param>
+/// <param name="shared">The shared address.</param>
+/// <param name="speech">This endpoint's protocol.</param>
 internal sealed class SideEndPoint(IPEndPoint shared, Speech speech) : EndPoint
 {
-    /// <summary>The address that the sides share.</summary>
+    /// <summary>The shared address.</summary>
     public IPEndPoint Shared => shared;
 
-    /// <summary>What this one speaks.</summary>
+    /// <summary>This endpoint's protocol.</summary>
     public Speech Speech => speech;
 
     /// <inheritdoc/>

@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary>A moment of the history, as answers write it.</summary>
+/// <summary>Formats a timestamp of the history for responses.</summary>
 internal static class Instant
 {
     /// <summary>RFC 3339, UTC, in microseconds.</summary>

@@ -3,14 +3,14 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary>What requests about locks have in common.</summary>
+/// <summary>Parses the path of requests about a lock.</summary>
 internal static class LockPath
 {
-    /// <summary>What their paths begin with.</summary>
+    /// <summary>The prefix of their paths.</summary>
     public const string Root = "/v1/locks/";
 
     /// <summary>Reads the lock's name: the percent-decoded tail of the path.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out string name)
     {
         var bytes = PercentEncoding.Decode(call.Target.Path.AsSpan(Root.Length));

@@ -4,13 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary>Reads what a request for a lock asks.</summary>
+/// <summary>Parses a request to acquire a lock.</summary>
 internal static class LockRequest
 {
     private const string DefaultTtl = "10s";
 
-    /// <summary>Reads it, and settles who the owner is when the request does not say.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <summary>Parses the request, and chooses an owner if it names none.</summary>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out Operation.AcquireLock acquire, out TimeSpan wait)
     {
         var options = call.Options;
@@ -25,7 +25,7 @@ internal static class LockRequest
             ?? LeasePath.RefuseOptions(options);
         if (problem is null && options.WaitParameter is not null && !options.IsForwarded)
         {
-            // The wait is for the lock; what must be committed besides has its own time.
+            // The wait is for the lock. The commit gets its own time in addition.
             var both = wait + call.Api.Options.Wait;
             options.Wait = both < RequestOptions.LongestWait ? both : RequestOptions.LongestWait;
         }
@@ -36,8 +36,8 @@ internal static class LockRequest
     }
 
     /// <summary>
-    /// A request that names no owner has one of its own, by which it finds its place again: from its key, which comes again
-    /// with it, or made here and sent along to the leader.
+    /// The owner for a request that names none, by which it finds its position in the queue again. It is the
+    /// idempotency key, which a retry repeats, or else a new id that is forwarded to the leader.
     /// </summary>
     private static string NewOwner(Call call)
     {

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Http.Locks;
 /// <summary><c>GET /v1/locks/{name}</c>: who holds a lock, who waits for it in which order, and what it guards.</summary>
 internal static class ReadLock
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = LockPath.Read(call, out var name) ?? call.Query.RefuseRest()

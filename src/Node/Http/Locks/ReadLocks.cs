@@ -13,7 +13,7 @@ internal static class ReadLocks
 
     public const int MostAtOnce = 1000;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         byte[]? start = null;

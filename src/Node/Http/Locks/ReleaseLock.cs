@@ -5,12 +5,12 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Locks;
 
 /// <summary>
-/// <c>DELETE /v1/locks/{name}</c> by <c>owner</c>, <c>fence</c> or <c>force=true</c>: gives a lock back, and to the first
-/// that waits. With <c>guard=drop</c> its keys may be written by everybody afterwards.
+/// <c>DELETE /v1/locks/{name}</c> with <c>owner</c>, <c>fence</c> or <c>force=true</c>: releases a lock, and grants it
+/// to the first waiter. With <c>guard=drop</c>, its keys are no longer guarded afterwards.
 /// </summary>
 internal static class ReleaseLock
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = Read(call, out var release) ?? LeasePath.RefuseOptions(call.Options);

@@ -2,7 +2,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>The body of a request or an answer.</summary>
+/// <summary>Describes the body of a request or a response in the OpenAPI document.</summary>
 /// <param name="Content">Its schemas, by media type.</param>
 internal sealed record Body(Map Content)
 {

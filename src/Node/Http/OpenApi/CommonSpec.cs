@@ -8,7 +8,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Describes the parameters, bodies and answers that several resources share.</summary>
+/// <summary>Describes the parameters, bodies and responses that several resources share.</summary>
 internal static class CommonSpec
 {
     public const string Key64Text =

@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Writes a document as JSON, with the components that it refers to.</summary>
+/// <summary>Writes the OpenAPI document as JSON, with the components that it refers to.</summary>
 internal static class DocumentWriter
 {
     public static byte[] Write(Map document, Map components)

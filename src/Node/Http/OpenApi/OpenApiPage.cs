@@ -1,13 +1,14 @@
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary><c>GET /openapi.json</c>.</summary>
+/// <summary><c>GET /openapi.json</c>: serves the OpenAPI document.</summary>
 internal static class OpenApiPage
 {
-    // The first request pays for it, not the start. The thread that reads a request may serve other connections too.
+    // Generated at the first request rather than at startup, and on another thread, because the request's may serve
+    // other connections.
     private static Task<byte[]>? _document;
     private static object? _documentLock;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } problem)

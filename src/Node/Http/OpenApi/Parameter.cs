@@ -2,7 +2,7 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>A part of the path, a query parameter or a header of a request.</summary>
+/// <summary>Describes a path segment, a query parameter or a header of a request in the OpenAPI document.</summary>
 internal sealed record Parameter(string Place, string Name, Schema Schema, string Description)
 {
     public bool IsRequired { get; init; }
@@ -11,7 +11,7 @@ internal sealed record Parameter(string Place, string Name, Schema Schema, strin
 
     public bool IsInPath => Place == "path";
 
-    /// <summary>The problems that every endpoint with this parameter can answer with.</summary>
+    /// <summary>The errors that any endpoint with this parameter can return.</summary>
     public ProblemCode[] Problems { get; init; } = [];
 
     private Component? Shared { get; init; }
@@ -24,7 +24,7 @@ internal sealed record Parameter(string Place, string Name, Schema Schema, strin
 
     public Parameter Causing(params ProblemCode[] problems) => this with { Problems = problems };
 
-    /// <summary>Has the document state it once, under this name.</summary>
+    /// <summary>Makes it a shared component of the document, under this name.</summary>
     public Parameter SharedAs(string name) => this with { Shared = new("parameters", name, ToMap()) };
 
     public Map ToMap() => Shared?.Reference() ?? new()

@@ -7,7 +7,9 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Describes the headers of requests, each with the problems that come with it.</summary>
+/// <summary>
+/// Describes the headers of requests for the OpenAPI document, each with the errors that it can cause.
+/// </summary>
 internal static class RequestHeaders
 {
     private static readonly Schema _copies = OneOf(Int.AtLeast(1), Words("majority", "quorum", "all"));
@@ -117,19 +119,19 @@ internal static class RequestHeaders
         + "the one that received the request (here). Writes go home, and reads are served here, unless it is specified.",
         NotHome);
 
-    /// <summary>Those of a read that any node answers once it is fresh enough.</summary>
+    /// <summary>The headers of a read that any node serves once it is fresh enough.</summary>
     public static readonly Parameter[] OfReads = [Consistency, Session, MaxStaleness, Wait, Fallback, Forward];
 
-    /// <summary>Those of a write that goes through the log.</summary>
+    /// <summary>The headers of a write that goes through the log.</summary>
     public static readonly Parameter[] OfWrites = [Session, Wait, Durability, Forward, Fence, IdempotencyKey];
 
-    /// <summary>Those of a request that the leader answers.</summary>
+    /// <summary>The headers of a request that the leader serves.</summary>
     public static readonly Parameter[] OfLeader = [Session, Wait, Forward];
 
-    /// <summary>Those of a request that the asked node sees to.</summary>
+    /// <summary>The headers of a request that the receiving node serves itself.</summary>
     public static readonly Parameter[] OfNode = [Session, Wait];
 
-    /// <summary>Those that compare entity tags.</summary>
+    /// <summary>The headers that compare entity tags.</summary>
     public static readonly Parameter[] Conditions = [IfMatch, IfNoneMatch];
 
     private static Parameter Term(string header, Schema schema, string description, params ProblemCode[] problems) => Parameter

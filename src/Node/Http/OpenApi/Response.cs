@@ -1,6 +1,8 @@
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>An answer, with the headers that it has beside those of every answer.</summary>
+/// <summary>
+/// Describes a response in the OpenAPI document, with the headers that it has besides those of every response.
+/// </summary>
 internal sealed record Response(int Status, string Description, Body? Body, params Header[] Headers)
 {
     /// <summary>Whether HEAD never gets it.</summary>
@@ -11,7 +13,9 @@ internal sealed record Response(int Status, string Description, Body? Body, para
 
     private Component? Shared { get; init; }
 
-    /// <summary>Has the document state it once, under this name. A copy may have a description of its own.</summary>
+    /// <summary>
+    /// Makes it a shared component of the document, under this name. A copy may have its own description.
+    /// </summary>
     public Response SharedAs(string name) => this with { Shared = new("responses", name, ToMap(isHead: false)) };
 
     public Map ToMap(bool isHead) => Shared?.Reference(Equals(Shared.Content["description"], Description) ? null : Description) ?? new()
@@ -22,12 +26,12 @@ internal sealed record Response(int Status, string Description, Body? Body, para
     };
 }
 
-/// <summary>A header of an answer.</summary>
+/// <summary>A header of a response.</summary>
 internal sealed record Header(string Name, Schema Schema, string Description)
 {
     private Component? Shared { get; init; }
 
-    /// <summary>A header that the document states once.</summary>
+    /// <summary>Creates a header that is a shared component of the document.</summary>
     public static Header Common(string name, Schema schema, string description)
     {
         var header = new Header(name, schema, description);

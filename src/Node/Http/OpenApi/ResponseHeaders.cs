@@ -4,7 +4,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Describes the headers of answers.</summary>
+/// <summary>Describes the headers of responses.</summary>
 internal static class ResponseHeaders
 {
     public static readonly Header[] OfAll =

@@ -5,14 +5,18 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>A member of a JSON object.</summary>
 internal sealed record Field(string Name, Schema Schema, bool IsRequired);
 
-/// <summary>A JSON Schema. Each method returns a new one, so schemas can be shared.</summary>
+/// <summary>
+/// A JSON Schema for the OpenAPI document. It is immutable: each method returns a new one, so schemas can be shared.
+/// </summary>
 internal sealed class Schema
 {
     private Schema(Map keywords) => Keywords = keywords;
 
     public static Schema Any { get; } = new([]);
 
-    /// <summary>An object with any members. It says so, or a generated TypeScript client would allow none.</summary>
+    /// <summary>
+    /// An object with any members. That is explicit, or a generated TypeScript client would allow none.
+    /// </summary>
     public static Schema AnyObject { get; } = MapOf(Any);
 
     public static Schema Bool { get; } = Any.With("type", "boolean");
@@ -79,7 +83,10 @@ internal sealed class Schema
 
     public static Field Optional(string name, Schema schema, string? description = null) => new(name, schema.Described(description), false);
 
-    /// <summary>A schema that the document states once. Generated clients call a type by this name, so it never changes.</summary>
+    /// <summary>
+    /// A schema that is a shared component of the document. Generated clients use this name for a type, so it never
+    /// changes.
+    /// </summary>
     public static Schema Named(string name, Schema schema) => Any.With("$ref", new Component("schemas", name, schema.Keywords));
 
     public Schema Described(string? description) => With("description", description);

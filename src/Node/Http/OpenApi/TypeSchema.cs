@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// </summary>
 internal static class TypeSchema
 {
-    // The document refuses two schemas of one name, so each record gets one.
+    // The document rejects two schemas of one name, so each record gets one.
     private static readonly ConcurrentDictionary<Type, Schema> _known = new()
     {
         [typeof(bool)] = Bool,
@@ -37,7 +37,7 @@ internal static class TypeSchema
         _ => throw new InvalidOperationException($"{nameof(TypeSchema)} has no schema for {type.Type}"),
     });
 
-    /// <summary>The schema of one member, for a request that takes it too.</summary>
+    /// <summary>The schema of one member, for a request that accepts it too.</summary>
     public static Schema OfMember(JsonTypeInfo type, string name) => FieldOf(type.Properties.Single(member => member.Name == name)).Schema;
 
     private static Schema OfRecord(JsonTypeInfo type)

@@ -6,19 +6,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Reads the locks that a writer says it holds: <c>name;N</c>, several with commas. A name is percent-encoded as in a
-/// path, so that it may have a comma too.
+/// Parses the locks that a writer claims to hold: <c>name;N</c>, separated by commas. A name is percent-encoded as in a
+/// path, so that it may contain a comma too.
 /// </summary>
 internal static class FenceList
 {
-    /// <summary>The longest name of a lock, in bytes of UTF-8: that of a key.</summary>
+    /// <summary>The maximum length of a lock's name, in bytes of UTF-8. It is that of a key.</summary>
     private const int LongestName = FieldLimits.MaximumKeyLength;
 
     /// <summary>Reads a list.</summary>
-    /// <param name="field">What it is called in the request.</param>
+    /// <param name="field">The name of the header or parameter, for errors.</param>
     /// <param name="text">The list.</param>
-    /// <param name="fences">What it holds.</param>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <param name="fences">The parsed fences.</param>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(string field, string text, out ImmutableArray<Fence> fences)
     {
         var read = ImmutableArray.CreateBuilder<Fence>(1);

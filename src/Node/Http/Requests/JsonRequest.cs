@@ -5,18 +5,20 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>A request's body that is JSON, read whole and checked.</summary>
-/// <param name="Body">The bytes as they came.</param>
-/// <param name="Document">What they say.</param>
+/// <summary>A request's JSON body, read completely and checked to be strict JSON.</summary>
+/// <param name="Body">The bytes of the body.</param>
+/// <param name="Document">The parsed JSON.</param>
 internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDisposable
 {
-    /// <summary>What is taken as JSON. The form is what curl calls a body whose type nobody stated.</summary>
+    /// <summary>
+    /// The media types that are accepted as JSON. curl labels a body as a form when no type is given.
+    /// </summary>
     public static readonly string[] Types = ["application/json", "application/x-www-form-urlencoded"];
 
-    /// <summary>What is taken as something to merge.</summary>
+    /// <summary>The media types that are accepted as a merge patch.</summary>
     public static readonly string[] PatchTypes = ["application/merge-patch+json", "application/json"];
 
-    /// <summary>How its text may be written: as JSON always is, and as what people save says of itself.</summary>
+    /// <summary>The accepted character sets: UTF-8, and those in which editors and shells save files.</summary>
     private static readonly string[] _charsets = ["utf-8", "utf8", "us-ascii", "utf-16", "utf-16le", "utf-16be", "utf-32"];
 
     /// <summary>The JSON.</summary>
@@ -24,9 +26,9 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
 
     /// <summary>Reads a request's body.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="most">The most bytes it may have.</param>
-    /// <param name="types">The media types it may have; the first may be left out unless it must be stated.</param>
-    /// <param name="mustState">Whether the media type must be stated.</param>
+    /// <param name="most">The maximum length, in bytes.</param>
+    /// <param name="types">The accepted media types.</param>
+    /// <param name="mustState">Whether the request must specify a media type.</param>
     public static async ValueTask<(Problem? Problem, JsonRequest? Request)> ReadAsync(
         Call call, int most, string[] types, bool mustState = false)
     {

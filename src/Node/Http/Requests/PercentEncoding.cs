@@ -4,7 +4,9 @@ using System.Text.Unicode;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Decodes percent-encoded text to bytes, strictly: what is malformed is refused, never passed through.</summary>
+/// <summary>
+/// Decodes percent-encoded text to bytes, strictly: what is malformed is rejected, never passed through.
+/// </summary>
 internal static class PercentEncoding
 {
     /// <summary>Decodes a part of a path.</summary>
@@ -63,7 +65,7 @@ internal static class PercentEncoding
         Decode(text.Contains('+') ? text.ToString().Replace('+', ' ') : text);
 
     /// <summary>
-    /// Encodes bytes as one segment of a path, so that nobody on the way takes a part of them for a folder.
+    /// Encodes bytes as one segment of a path, so that no client or proxy interprets a part of them as a folder.
     /// </summary>
     public static string EncodeSegment(ReadOnlySpan<byte> bytes)
     {

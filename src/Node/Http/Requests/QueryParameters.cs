@@ -4,22 +4,25 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>The parameters of a query, decoded. Each may be stated once, but for lists, and each must be taken by somebody.</summary>
+/// <summary>
+/// The decoded parameters of a query. A handler consumes each one that it knows with a <c>Take</c> method, and then
+/// calls <see cref="RefuseRest"/> to reject the others. Except for lists, a parameter may occur only once.
+/// </summary>
 internal struct QueryParameters
 {
-    /// <summary>Parameters that may be stated again and again.</summary>
+    /// <summary>Parameters that may be repeated.</summary>
     private static readonly FrozenSet<string> _lists = FrozenSet.Create("where", "fence", "guard", "exclude");
 
-    /// <summary>Parameters that say what keys are like: these may be any bytes.</summary>
+    /// <summary>Parameters that are keys or prefixes, and so may be any bytes.</summary>
     private static readonly FrozenSet<string> _ofKeys = FrozenSet.Create("prefix", "start", "end");
 
     private List<Parameter>? _parameters;
 
-    /// <summary>Whether no parameter is left to take.</summary>
+    /// <summary>Whether all parameters are consumed.</summary>
     public readonly bool IsEmpty => _parameters is not { Count: > 0 };
 
     /// <summary>Reads a query.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(string query, out QueryParameters parameters)
     {
         parameters = default;
@@ -63,19 +66,19 @@ internal struct QueryParameters
         return null;
     }
 
-    /// <summary>Whether a parameter is stated, and was not taken yet.</summary>
+    /// <summary>Whether a parameter is present and not consumed yet.</summary>
     public readonly bool Has(string name) => IndexOf(name) >= 0;
 
-    /// <summary>Takes a parameter's value.</summary>
-    /// <returns>Null when it is not stated.</returns>
+    /// <summary>Consumes a parameter and returns its value.</summary>
+    /// <returns>Null when it is missing.</returns>
     public readonly string? Take(string name) => TakeParameter(name)?.Value;
 
-    /// <summary>Takes the value of a parameter that says what keys are like, in bytes.</summary>
-    /// <returns>Null when it is not stated.</returns>
+    /// <summary>Consumes a parameter that is a key or a prefix, and returns its bytes.</summary>
+    /// <returns>Null when it is missing.</returns>
     public readonly byte[]? TakeBytes(string name) =>
         TakeParameter(name) is { } parameter ? parameter.Bytes ?? Encoding.UTF8.GetBytes(parameter.Value) : null;
 
-    /// <summary>A lambda would allocate in each request, even in one without a query.</summary>
+    /// <summary>Uses a loop, because a lambda would allocate in each request, even in one without a query.</summary>
     private readonly int IndexOf(string name)
     {
         for (var at = 0; at < _parameters?.Count; at++)
@@ -102,7 +105,7 @@ internal struct QueryParameters
         return parameter;
     }
 
-    /// <summary>Takes all values of a parameter that is a list, in their order.</summary>
+    /// <summary>Consumes all values of a repeated parameter, in order.</summary>
     public readonly IReadOnlyList<string> TakeAll(string name)
     {
         var values = new List<string>();
@@ -114,12 +117,12 @@ internal struct QueryParameters
         return values;
     }
 
-    /// <summary>What has not been taken yet, in its order.</summary>
+    /// <summary>The parameters that are not consumed yet, in order.</summary>
     public readonly (string Name, string Value)[] Rest() =>
         _parameters is null ? [] : [.. _parameters.Select(parameter => (parameter.Name, parameter.Value))];
 
-    /// <summary>Takes a switch: <c>name</c>, <c>name=true</c> or <c>name=false</c>.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <summary>Consumes a Boolean parameter: <c>name</c>, <c>name=true</c> or <c>name=false</c>.</summary>
+    /// <returns>The error; null if it is valid.</returns>
     public readonly Problem? TakeSwitch(string name, out bool on)
     {
         on = false;
@@ -132,8 +135,8 @@ internal struct QueryParameters
         return on || value == "false" ? null : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
     }
 
-    /// <summary>Takes every parameter that <paramref name="accept"/> knows.</summary>
-    /// <returns>The first problem it has with one; null for none.</returns>
+    /// <summary>Consumes every parameter that <paramref name="accept"/> knows.</summary>
+    /// <returns>The first error that it returns; null for none.</returns>
     public readonly Problem? TakeEach(Func<string, string, (bool Known, Problem? Problem)> accept)
     {
         for (var at = 0; at < _parameters?.Count;)
@@ -157,8 +160,8 @@ internal struct QueryParameters
         return null;
     }
 
-    /// <summary>Refuses what nobody took.</summary>
-    /// <param name="known">The names that would have been taken, for a hint.</param>
+    /// <summary>Rejects any parameter that was not consumed.</summary>
+    /// <param name="known">The names that the handler knows, for a hint.</param>
     public readonly Problem? RefuseRest(params ReadOnlySpan<string> known)
     {
         if (_parameters is not { Count: > 0 })
@@ -173,11 +176,11 @@ internal struct QueryParameters
 
     /// <summary>A parameter.</summary>
     /// <param name="Name">Its name.</param>
-    /// <param name="Value">Its value; empty when that is no text.</param>
-    /// <param name="Bytes">The value, when it is no text.</param>
+    /// <param name="Value">Its value; empty when that is not UTF-8.</param>
+    /// <param name="Bytes">The value, when it is not UTF-8.</param>
     private readonly record struct Parameter(string Name, string Value, byte[]? Bytes);
 
-    /// <summary>Reads a bound or a prefix from a parameter.</summary>
+    /// <summary>Consumes and validates a bound or a prefix.</summary>
     public readonly Problem? TakeBound(string field, out byte[]? key, string? table = null)
     {
         key = TakeBytes(field);

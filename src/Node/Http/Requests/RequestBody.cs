@@ -9,22 +9,22 @@ namespace RaftCluster.Node.Http;
 /// <summary>Reads a request's body, within a limit.</summary>
 internal static class RequestBody
 {
-    /// <summary>The longest body of a request that is more than one value, in bytes.</summary>
+    /// <summary>The maximum length of a body that holds more than one value, in bytes.</summary>
     public const int Longest = 4 << 20;
 
-    /// <summary>Waits until all of a body is here that may be as long as a value.</summary>
+    /// <summary>Receives a complete body of at most the length of a value.</summary>
     public static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call) =>
         ReadAsync(call, call.Api.Options.MaxValue);
 
     /// <summary>
-    /// Waits until all of the body is here. It stays where the server received it; whoever gets it copies it once and
-    /// then advances the request's reader to its end.
+    /// Receives the complete body. It stays in the server's buffers: the caller copies it once, and then advances the
+    /// request's reader to its end.
     /// </summary>
     public static async ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call, int most)
     {
         if (call.Request.Headers.ContentEncoding is { Count: > 0 } encoding && encoding != "identity")
         {
-            // Its reader would not know that it is to be decoded.
+            // The encoding is not stored, so a later reader would not know to decode the value.
             return (new Problem(
                 ProblemCode.UnsupportedMediaType, $"the body is encoded ({encoding}), which is not kept with it: send it as it is, or encoded without saying so",
                 "Content-Encoding"), default);
@@ -45,9 +45,9 @@ internal static class RequestBody
         }, body);
     }
 
-    /// <summary>Reads a body that is JSON, whatever editor or shell wrote it, and gives it in UTF-8.</summary>
+    /// <summary>Reads a JSON body in any encoding that an editor or a shell may use, and returns it as UTF-8.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="most">The most bytes it may have.</param>
+    /// <param name="most">The maximum length, in bytes.</param>
     public static async ValueTask<(Problem? Problem, byte[] Body)> ReadJsonAsync(Call call, int most)
     {
         var (problem, read) = await ReadAsync(call, most);
@@ -63,8 +63,10 @@ internal static class RequestBody
         return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body) ? (null, body) : (NoRoom(), []);
     }
 
-    /// <summary>Counts a table's defaults as part of the body: they make a short write as long as they are.</summary>
-    /// <returns>The refusal when there is no room; otherwise null.</returns>
+    /// <summary>
+    /// Reserves memory for a table's defaults as part of the body, because they are added to even a short write.
+    /// </summary>
+    /// <returns>The error if the budget has no memory; otherwise null.</returns>
     public static Problem? TakeRoomForDefaults(Call call, Table table) =>
         call.Api.Bodies.TryReserveBeside(call.Http, call.BudgetOwner, table.Definition.BytesOfDefaults)
             ? null

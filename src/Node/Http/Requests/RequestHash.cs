@@ -6,11 +6,11 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// What tells two requests of one idempotency key apart: the first 16 bytes of SHA-256 over all that decides what a write does. How
-/// long it may wait, how durable it is to be and the like are not of it, so that a retry may be more patient than the first try. Nobody
-/// can make two requests of one hash: the second would be told that it was done, and how the first ended.
+/// The fingerprint that distinguishes two requests with the same idempotency key: the first 16 bytes of the SHA-256 of
+/// everything that determines what a write does. The timeout, the durability and the like are left out, so that a retry
+/// may change them. The hash is cryptographic, because a colliding request would get the other one's outcome.
 /// <code>
-/// method, path (decoded), parameters (name, value; those that stand for headers left out),
+/// method, path (decoded), parameters (name, value; without those that replace headers),
 /// precondition (its kind and revisions), content type, body; each with its length in front
 /// </code>
 /// </summary>

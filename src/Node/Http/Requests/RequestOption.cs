@@ -3,7 +3,7 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>What a request header or the parameter of the same name decides.</summary>
+/// <summary>An option of a request, given as a header or as the query parameter of the same name.</summary>
 internal enum RequestOption
 {
     Consistency,
@@ -21,16 +21,16 @@ internal enum RequestOption
     /// <summary>How many disks must have a write, in a table without a leader.</summary>
     W,
 
-    /// <summary>How many copies must answer a read there.</summary>
+    /// <summary>How many replicas must respond to a read, in a table without a leader.</summary>
     R,
 
-    /// <summary>Whether fewer are enough there when the others are out of reach.</summary>
+    /// <summary>Whether fewer replicas are enough when the others are unreachable.</summary>
     Sloppy,
 
-    /// <summary>Which versions a write replaces there.</summary>
+    /// <summary>Which concurrent versions a write replaces.</summary>
     Resolve,
 
-    /// <summary>Whether the site that writes a row is asked, or this one.</summary>
+    /// <summary>Whether the row's home site serves the request, or this one.</summary>
     Site,
 
     /// <summary>Set by a node that forwards.</summary>
@@ -39,7 +39,7 @@ internal enum RequestOption
     /// <summary>Set by a site that sends a request to the home of its rows.</summary>
     FromSite,
 
-    /// <summary>A header of answers, sent back by a client that copies them: it asks for nothing.</summary>
+    /// <summary>A response header that a client has copied into its request. It is ignored.</summary>
     OfAnswers,
 }
 
@@ -86,7 +86,7 @@ internal static class RequestOptionNames
         [HeaderNames.Version] = RequestOption.OfAnswers,
     }.ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>The headers that a client may send, as the contract writes them.</summary>
+    /// <summary>The headers that a client may send, as the API spells them.</summary>
     public static readonly string[] ClientHeaders =
         [.. Headers.Where(header => header.Value < RequestOption.ForwardedBy).Select(header => header.Key).Order(
             StringComparer.Ordinal)];
@@ -95,7 +95,7 @@ internal static class RequestOptionNames
     public static readonly FrozenDictionary<string, (RequestOption Term, string Header)> Parameters = ClientHeaders
         .ToFrozenDictionary(ParameterOf, header => (Headers[header], header));
 
-    /// <summary>The parameter that stands for a header.</summary>
+    /// <summary>The query parameter that is equivalent to a header.</summary>
     public static string ParameterOf(string header)
     {
         var own = header.StartsWith(HeaderNames.Prefix, StringComparison.Ordinal);

@@ -7,14 +7,14 @@ using RaftCluster.Node.Consistency;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// What a request asks of the cluster, by its <c>Raft-*</c> headers and its conditions, or by the query parameters of
-/// the same names.
+/// Parses and holds the options of an HTTP request: its <c>Raft-*</c> headers, its conditions and its idempotency key,
+/// or the query parameters of the same names.
 /// </summary>
 internal sealed class RequestOptions : CallerOptions
 {
     private const int MostFences = 16;
 
-    /// <summary>The longest that a request may wait for anything.</summary>
+    /// <summary>The maximum timeout of a request.</summary>
     public static readonly TimeSpan LongestWait = TimeSpan.FromHours(1);
 
     private readonly SessionHistory _history;
@@ -25,20 +25,22 @@ internal sealed class RequestOptions : CallerOptions
     /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
     public SessionToken Session { get; private set; }
 
-    /// <summary>What the parameter <c>wait</c> said, on whatever node the request came to; null when it was not stated.</summary>
+    /// <summary>
+    /// The value of the query parameter <c>wait</c>, which forwarding does not change; null when it is missing.
+    /// </summary>
     public TimeSpan? WaitParameter { get; private set; }
 
     public override bool StatesConsistency => (_stated & (1u << (int)RequestOption.Consistency)) != 0;
 
     public override bool StatesDurability => (_stated & (1u << (int)RequestOption.Durability)) != 0;
 
-    /// <summary>Reads the headers, and takes the parameters that stand for headers.</summary>
+    /// <summary>Parses the headers, and consumes the query parameters that are equivalent to headers.</summary>
     /// <param name="headers">The request's headers.</param>
     /// <param name="query">The request's parameters.</param>
-    /// <param name="history">Whose tokens are good here.</param>
-    /// <param name="wait">How long a request waits that states nothing.</param>
-    /// <param name="options">What was read.</param>
-    /// <returns>What is wrong with them; null when nothing is.</returns>
+    /// <param name="history">The cluster's history, to which a session token must belong.</param>
+    /// <param name="wait">The default timeout.</param>
+    /// <param name="options">The parsed options.</param>
+    /// <returns>The error; null if the options are valid.</returns>
     public static Problem? Read(
         IHeaderDictionary headers, QueryParameters query, SessionHistory history, TimeSpan wait,
         out RequestOptions options)
@@ -55,13 +57,13 @@ internal sealed class RequestOptions : CallerOptions
             }
             else if (name.StartsWith(HeaderNames.Prefix, StringComparison.OrdinalIgnoreCase))
             {
-                // A misspelt promise must not be dropped in silence.
+                // A misspelt option must not be silently ignored.
                 return Problem.Malformed(
                     name, $"{name} is no header of this API{NearestName.Hint(name, RequestOptionNames.ClientHeaders)}");
             }
         }
 
-        // Most requests have no parameter, and are spared the delegate.
+        // Most requests have no parameters, and so need not allocate the delegate.
         return (query.IsEmpty ? null : query.TakeEach(options.SetParameter)) ?? options.CheckTogether();
     }
 
@@ -99,13 +101,15 @@ internal sealed class RequestOptions : CallerOptions
             return (true, Set(parameter.Term, name, value));
         }
 
-        // A node that forwards states in the header what is left of the wait that the parameter asked for.
+        // A forwarding node puts the remaining wait into the header, which then overrides the parameter.
         return (true, IsForwarded
             ? null
             : Problem.Malformed(name, $"{name} is specified twice: as a parameter and as {parameter.Header}"));
     }
 
-    /// <summary>A fence without a name is a lock's own parameter, and means that lock.</summary>
+    /// <summary>
+    /// Whether this is the parameter <c>fence=N</c> of a request about a lock, rather than the option <c>name;N</c>.
+    /// </summary>
     private static bool IsLocksOwn(RequestOption term, string value) =>
         term == RequestOption.Fence && value.Length > 0 && !value.AsSpan().ContainsAnyExceptInRange('0', '9');
 

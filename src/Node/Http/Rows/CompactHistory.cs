@@ -16,7 +16,7 @@ internal static class CompactHistory
     private const string Age = HistoryCompaction.Age;
     private const string Force = HistoryCompaction.Force;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if ((call.Query.RefuseRest() ?? Refuse(call.Options)) is { } wrong)
@@ -38,7 +38,9 @@ internal static class CompactHistory
         }
     }
 
-    /// <summary>Says how far history is dropped, and who kept it from going further.</summary>
+    /// <summary>
+    /// Responds with the oldest remaining revision, and the subscriptions that held back the compaction.
+    /// </summary>
     public static ValueTask ShowAsync(Call call, Result.Compacted compacted)
     {
         call.SetHeaders(StatusCodes.Status200OK, compacted.Revision);

@@ -3,16 +3,16 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>How a read of one thing with an entity tag holds to its condition.</summary>
+/// <summary>Handles <c>If-None-Match</c> for a read of one resource with an entity tag.</summary>
 internal static class Conditional
 {
-    /// <summary>Sets the status and the headers of an answer that shows the thing, or says that it is unchanged (If-None-Match).</summary>
+    /// <summary>Sets the status and the headers: 304 if the client's tag is current, and otherwise 200.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="held">The revision of the thing's last change.</param>
+    /// <param name="held">The revision of the resource's last change.</param>
     /// <param name="version">How often it was written.</param>
-    /// <param name="revision">The revision that the answer shows.</param>
-    /// <param name="mayBeUnchanged">Whether it looks as it did when it was changed last.</param>
-    /// <returns>Whether it is unchanged: then nothing follows.</returns>
+    /// <param name="revision">The revision that the response reports.</param>
+    /// <param name="mayBeUnchanged">False if its representation may have changed since that revision.</param>
+    /// <returns>Whether it is unchanged, so that no body follows.</returns>
     public static bool SetHeaders(Call call, long held, long version, long revision, bool mayBeUnchanged = true)
     {
         var isUnchanged = mayBeUnchanged && call.Options.IfNoneMatch is { } none && !none.IfNoneMatch().Accepts(held);

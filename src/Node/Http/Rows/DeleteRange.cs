@@ -3,10 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>DELETE</c> of a table's rows: removes every row whose key begins so, in one revision.</summary>
+/// <summary><c>DELETE</c> of a table's rows: removes every row whose key has a prefix, in one revision.</summary>
 internal static class DeleteRange
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = TablePath.ReadForWriting(call, out var table);

@@ -12,7 +12,9 @@ namespace RaftCluster.Node.Http;
 /// <summary>Reads a <see cref="RangeQuery"/> from the parameters of a request.</summary>
 internal static class RangeParameters
 {
-    /// <summary>The most rows one page may have; without a limit there is no page, and all rows are streamed.</summary>
+    /// <summary>
+    /// The maximum number of rows on a page. Without a limit there are no pages, and all rows are streamed.
+    /// </summary>
     public const int MostLimit = 100_000;
 
     /// <summary>The parameters of a request for a range.</summary>
@@ -22,15 +24,15 @@ internal static class RangeParameters
     /// <summary>The parameters of a request for a range of rows that have columns.</summary>
     public static readonly string[] ParametersOfTables = [.. Parameters, "where"];
 
-    /// <summary>The most filters.</summary>
+    /// <summary>The maximum number of filters.</summary>
     public const int MostFilters = 16;
 
     /// <summary>Reads the query.</summary>
     /// <param name="query">The request's parameters.</param>
-    /// <param name="table">The table whose rows are meant.</param>
-    /// <param name="history">Whose revisions are meant.</param>
-    /// <param name="range">What was read.</param>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <param name="table">The table to read.</param>
+    /// <param name="history">The cluster's history, to which a page token must belong.</param>
+    /// <param name="range">The parsed query.</param>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(in QueryParameters query, string table, History history, out RangeQuery range)
     {
         range = new RangeQuery();
@@ -77,7 +79,7 @@ internal static class RangeParameters
             : null;
     }
 
-    /// <summary>Reads which keys are meant.</summary>
+    /// <summary>Parses the prefix or the bounds of the range.</summary>
     public static Problem? ReadRange(in QueryParameters query, string table, out KeyRange range)
     {
         range = KeyRange.All;

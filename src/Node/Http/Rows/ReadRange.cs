@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>GET</c> of a table's rows: those of a range, streamed.</summary>
+/// <summary><c>GET</c> of a table's rows: streams the rows of a range, or counts them.</summary>
 internal sealed class ReadRange(RangeQuery asked) : RowsRead
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
@@ -35,7 +35,7 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
     {
         if (RequestRouter.Leaderless(call.Api, asked.Table) is { } made)
         {
-            // It was made while this request came here.
+            // The table was created without a leader while this request was on its way.
             view.Dispose();
             return CopyOptions.OfRead(call, made, n: null, out var options) is { } wrong
                 ? call.RefuseAsync(wrong)
@@ -137,7 +137,8 @@ internal sealed class ReadRange(RangeQuery asked) : RowsRead
 
             if (RangeScan.NextView(call, revision) is not { } newer)
             {
-                // The rest is gone, and what is out can't be taken back.
+                // The revision was compacted meanwhile, and part of the response was sent. Closing the connection
+                // signals that.
                 call.Abort();
                 return;
             }

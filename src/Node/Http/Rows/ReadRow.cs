@@ -7,10 +7,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>GET</c> and <c>HEAD</c> of one row: its value, as it came or as its table says.</summary>
+/// <summary>
+/// <c>GET</c> and <c>HEAD</c> of one row: returns its value as it was stored, or formatted by its table's definition.
+/// </summary>
 internal sealed class ReadRow(string table, byte[] key) : RowsRead
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
@@ -86,7 +88,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
 
     private static void Show(Call call, Row row, Table table, long revision)
     {
-        // Rows are shown by their table's newest definition: what a client has from before that may look otherwise.
+        // Rows are formatted by their table's newest definition, so a client's copy from before that may differ.
         var isUnchanged = Conditional.SetHeaders(call, row.Revision, row.Version, revision, mayBeUnchanged: table.IsOpaque || table.Revision <= row.Revision);
         if (isUnchanged)
         {
@@ -97,7 +99,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
         var headers = call.Response.Headers;
         headers.ContentType = row.ContentType is { } type && MediaTypes.Check(type) is null ? type : "application/octet-stream";
         headers.ContentLength = value.Length;
-        // The value is whatever somebody stored: a browser must neither guess its type nor run it as ours.
+        // The value is arbitrary content from a client: a browser must neither guess its type nor run it in our origin.
         headers.XContentTypeOptions = "nosniff";
         headers.ContentSecurityPolicy = "sandbox";
         if (!call.IsHead)

@@ -4,15 +4,15 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>How the answers to writes look, whatever wrote.</summary>
+/// <summary>Writes the responses that all kinds of writes share.</summary>
 internal static class RowAnswers
 {
-    /// <summary>A row was written: 201 for a new one, 200 for one in place of another.</summary>
+    /// <summary>Responds that a row was written: 201 for a new one, 200 for one that was replaced.</summary>
     /// <param name="call">The request.</param>
     /// <param name="revision">The revision that wrote it.</param>
     /// <param name="version">How often it was written.</param>
     /// <param name="lease">The lease it is on; 0 for none.</param>
-    /// <param name="wasThere">Whether what it is about was there before it was first written.</param>
+    /// <param name="wasThere">Whether the resource existed before its first write.</param>
     public static ValueTask WrittenAsync(Call call, long revision, long version, long lease = 0, bool wasThere = false)
     {
         SetWritten(call, revision, version, wasThere);
@@ -23,24 +23,24 @@ internal static class RowAnswers
         return call.EndAsync(body[..length]);
     }
 
-    /// <summary>The member that names a lease; nothing for none.</summary>
+    /// <summary>The JSON member that names a lease; empty for none.</summary>
     public static string Lease(long lease) => lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $",\"lease\":{lease}");
 
-    /// <summary>A row was removed.</summary>
+    /// <summary>Responds that a row was removed.</summary>
     public static ValueTask DeletedAsync(Call call, long revision)
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);
         return call.EndJsonAsync($"{{\"revision\":{revision},\"deleted\":true}}");
     }
 
-    /// <summary>The rows of a range were removed.</summary>
+    /// <summary>Responds that the rows of a range were removed.</summary>
     public static ValueTask DeletedAsync(Call call, long revision, long count)
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);
         return call.EndJsonAsync($"{{\"revision\":{revision},\"deleted\":{count}}}");
     }
 
-    /// <summary>Sets status and headers of an answer about a row that was written.</summary>
+    /// <summary>Sets status and headers of a response about a row that was written.</summary>
     public static void SetWritten(Call call, long revision, long version, bool wasThere = false)
     {
         call.SetHeaders(version == 1 && !wasThere ? StatusCodes.Status201Created : StatusCodes.Status200OK, revision);

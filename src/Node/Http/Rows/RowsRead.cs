@@ -3,13 +3,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>A read whose rows go from the view straight into the answer, without a <see cref="Result"/> between.</summary>
+/// <summary>
+/// A read that writes rows from the view straight into the HTTP response, without building a <see cref="Result"/>.
+/// </summary>
 internal abstract class RowsRead : GatedRead
 {
     /// <inheritdoc/>
     public sealed override ValueTask AnswerAsync(RequestContext request, IRowReader view) => ShowAsync((Call)request, view);
 
-    /// <summary>Shows the rows of a view that was taken after the gate opened, and disposes it.</summary>
+    /// <summary>Writes the response from a view that was taken after the gate opened, and disposes the view.</summary>
     public abstract ValueTask ShowAsync(Call call, IRowReader view);
 
     /// <summary>Reads the parameter <c>rev</c>.</summary>

@@ -25,7 +25,7 @@ internal static class WriteRow
             : PutValueAsync(call, table, key, lease, isImport);
     }
 
-    /// <summary>Makes a row and its key: the body is its value.</summary>
+    /// <summary>Inserts a row under a generated key: the body is its value.</summary>
     public static ValueTask PostAsync(Call call)
     {
         LeaseChoice lease = default;
@@ -101,7 +101,7 @@ internal static class WriteRow
         var transaction = EntryCodec.EncodePut(table, key, value, type, call.Options.When);
         call.Request.BodyReader.AdvanceTo(value.End);
 
-        // The value is the transaction's tail, so a request that must go on to the leader needs no other copy.
+        // The value is the transaction's tail, so forwarding the request needs no other copy of it.
         await WritePath.RunAsync(call, new RowWrite(key, transaction), transaction.AsMemory(transaction.Length - length));
     }
 
@@ -157,10 +157,10 @@ internal static class WriteRow
     private static Problem? ReadLease(Call call, out LeaseChoice lease) =>
         TakeLease(call, out lease) ?? call.Query.RefuseRest(_ofLeases);
 
-    /// <summary>Reads the lease that a request asks for.</summary>
+    /// <summary>Consumes the parameters <c>ttl</c> and <c>lease</c>.</summary>
     /// <param name="call">The request.</param>
     /// <param name="lease">The lease; default for none.</param>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     private static Problem? TakeLease(Call call, out LeaseChoice lease)
     {
         lease = default;

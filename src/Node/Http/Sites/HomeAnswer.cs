@@ -6,11 +6,14 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>The HTTP answer of another site.</summary>
+/// <summary>
+/// The HTTP response of another site to a request that <see cref="HomeChannel"/> sent there, with what was parsed from
+/// it.
+/// </summary>
 /// <param name="Status">Its status.</param>
 /// <param name="Body">Its body.</param>
-/// <param name="Outcome">What became of the request.</param>
-/// <param name="Why">That in words.</param>
+/// <param name="Outcome">The outcome of the request.</param>
+/// <param name="Why">The outcome in words, for error messages.</param>
 internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, string Why) : HomeReply(Outcome, Why)
 {
     public string? ContentType { get; private init; }
@@ -19,7 +22,7 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
 
     public string? Conflicts { get; private init; }
 
-    /// <summary>The body of a write that was done; otherwise null.</summary>
+    /// <summary>The body of a successful write; otherwise null.</summary>
     public JsonObject? Json { get; private init; }
 
     public static HomeAnswer Of(HttpResponseMessage answer, byte[] body)
@@ -53,7 +56,9 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
         };
     }
 
-    /// <summary>An answer, its items and their results, each with the revision that it has or stands under.</summary>
+    /// <summary>
+    /// Lists a response object, its items and their results, each with its own revision or else that of its parent.
+    /// </summary>
     public static IEnumerable<(JsonObject Part, long Revision)> PartsOf(JsonObject part, long revision = 0)
     {
         revision = (long?)part["revision"] ?? revision;
@@ -61,8 +66,8 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
         return inner.SelectMany(one => PartsOf(one!.AsObject(), revision)).Append((part, revision));
     }
 
-    /// <summary>Adds what the body says of a write.</summary>
-    /// <param name="isOfRow">Whether it is of one row, and no transaction or batch.</param>
+    /// <summary>Adds what the body reports about a write.</summary>
+    /// <param name="isOfRow">Whether the write was of one row rather than a transaction or batch.</param>
     public HomeReply OfWrite(bool isOfRow)
     {
         if (Outcome != HomeOutcome.Done)
@@ -72,7 +77,7 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
 
         if (Parse(Body) is not { } json)
         {
-            // Something else than a node answered, and may have passed the write on.
+            // Something other than a node responded, such as a proxy, and it may have forwarded the write.
             return new HomeReply(HomeOutcome.Unanswered, "and no node responded");
         }
 

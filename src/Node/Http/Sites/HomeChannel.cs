@@ -9,15 +9,19 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>Carries an HTTP request to other sites, and their answers back.</summary>
+/// <summary>
+/// The HTTP implementation of <see cref="IHomeChannel"/>: it sends a client's request to the home of its rows (the one
+/// site that may write them), and relays the response.
+/// </summary>
 /// <param name="call">The request.</param>
 /// <param name="row">Its row; null for a transaction or a batch.</param>
 /// <param name="body">The body to send.</param>
-/// <param name="here">Answers it in this cluster.</param>
+/// <param name="here">Serves the request in this cluster.</param>
 internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<ValueTask> here) : IHomeChannel
 {
     /// <summary>
-    /// The path is made from the key that was checked. The client's text could name another row once it is normalized.
+    /// The path is built from the key that was checked, because the client's text could name another row once it is
+    /// normalized.
     /// </summary>
     private string Path => row switch
     {
@@ -63,7 +67,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             static one => one.Part.ContainsKey("revision")).ToList())
         {
             part["revision"] = revision;
-            // The lease is one of the other cluster.
+            // The lease id belongs to the other cluster.
             part.Remove("lease");
         }
 
@@ -80,7 +84,9 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         return call.EndAsync(Encoding.UTF8.GetBytes(json.ToJsonString()));
     }
 
-    /// <summary>Whether a term goes on as it came. The others are of this cluster, or are stated anew.</summary>
+    /// <summary>
+    /// Whether an option is forwarded unchanged. The others apply only to this cluster, or are set again.
+    /// </summary>
     private static bool IsPassedOn(RequestOption term) =>
         term is RequestOption.Durability or RequestOption.Fence or RequestOption.Resolve
         or RequestOption.W or RequestOption.R or RequestOption.Sloppy;
@@ -104,7 +110,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 new HttpMethod(method), SiteClient.At(url, target))
             { Content = isWrite ? content : null };
             headers.ForEach(header => request.Headers.TryAddWithoutValidation(header.Name, header.Value));
-            // It must not come back, should the home have moved.
+            // The other site must not forward it back, even if the home has moved.
             request.Headers.TryAddWithoutValidation(HeaderNames.Site, "here");
             request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(deadline.LeftForLeader));
             if (call.Request.ContentType is { } type)
@@ -118,7 +124,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                     site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token);
                 if (answer.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
                 {
-                    // The client's token was good for this here: what lacks is this site's own.
+                    // The client's token was accepted here. It is this site's token that lacks rights.
                     return new HomeReply(HomeOutcome.Unsent, "which rejects this one's token: see --site-tokens");
                 }
 
@@ -161,7 +167,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((when.Kind == PreconditionKind.Absent ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch, tag));
         }
 
-        // The home sees one token for all callers of this site, so the key must say whose it is.
+        // The home sees one token for all callers of this site, so the key must identify the caller.
         var key = call.Options.IdempotencyKey is { } stated ? Proposals.KeyOf(call, stated, 0)?.Key : null;
         if (key is not null)
         {
@@ -170,7 +176,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
 
         if (site.Format >= PageFormats.Second)
         {
-            // Each try may translate the tags differently, and is still the same request.
+            // Each attempt may translate the tags differently. The hash shows that it is still the same request.
             var hash = key is not null && !call.Options.When.Revisions.IsEmpty ? $" {call.HashOf(body)}" : "";
             headers.Add((HeaderNames.FromSite, RequestRouter.OwnSiteOf(call.Api) + hash));
         }

@@ -6,14 +6,17 @@ using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>Hands requests for rows that one site alone writes to <see cref="HomeWrite"/>.</summary>
+/// <summary>
+/// Detects HTTP requests for rows that have a home (the one site that may write them), and hands them to
+/// <see cref="HomeWrite"/>.
+/// </summary>
 internal static class HomeRequest
 {
-    /// <summary>Answers a request for a row that this cluster can't simply answer by itself.</summary>
+    /// <summary>Serves a request for a row if another site may have to be involved.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="here">Answers it in this cluster.</param>
-    /// <param name="answer">Ends with the answer.</param>
-    /// <returns>False when it is for this cluster to answer.</returns>
+    /// <param name="here">Serves the request in this cluster.</param>
+    /// <param name="answer">Completes when the response is written.</param>
+    /// <returns>False if the caller should serve the request locally.</returns>
     public static bool TryAnswer(Call call, Handler here, out ValueTask answer)
     {
         answer = default;
@@ -22,7 +25,7 @@ internal static class HomeRequest
             || TablePath.Read(call, out var table) is not null
             || (call.KeyText.Length > 0 && Routes.ReadKey(call, out key) is not null)
             || (call.KeyText.Length == 0 && !HttpMethods.IsPost(call.Method))
-            // A revision is of this cluster.
+            // A revision only has a meaning in this cluster.
             || (!call.IsWrite && call.Query.Has("rev"))
             || RequestRouter.HomeOf(call, table, key) is not { } route
             || (route.IsHere && !HomeKeys.WasSent(call)))
@@ -34,7 +37,7 @@ internal static class HomeRequest
         return true;
     }
 
-    /// <summary>Answers a transaction, at the home of its rows if they have one.</summary>
+    /// <summary>Serves a transaction, at the home of its rows if they have one.</summary>
     /// <param name="call">The request.</param>
     /// <param name="input">The transaction.</param>
     /// <param name="body">Its text.</param>
@@ -43,7 +46,7 @@ internal static class HomeRequest
             ? SendTransactionAsync(call, route, input, body)
             : WritePath.RunAsync(call, new TransactionWrite(input), body);
 
-    /// <summary>Answers a batch, at the home of its rows if they have one.</summary>
+    /// <summary>Serves a batch, at the home of its rows if they have one.</summary>
     /// <param name="call">The request.</param>
     /// <param name="items">The items.</param>
     /// <param name="body">Their text.</param>
@@ -93,7 +96,9 @@ internal static class HomeRequest
         await (call.IsWrite ? steps.WriteAsync(HomeKeys.Of(call, body)) : steps.ReadAsync());
     }
 
-    /// <summary>Copies the body and leaves it unread, since this cluster may answer after all.</summary>
+    /// <summary>
+    /// Copies the body and leaves it unread, because this cluster may still serve the request itself.
+    /// </summary>
     private static async ValueTask<(Problem? Problem, byte[] Body)> PeekAsync(Call call)
     {
         var (problem, read) = await RequestBody.ReadAsync(call);
@@ -106,7 +111,9 @@ internal static class HomeRequest
         return (problem, body);
     }
 
-    /// <summary>The home sees one token for all callers of this site, so the keys must say whose they are.</summary>
+    /// <summary>
+    /// The home sees one token for all callers of this site, so the idempotency keys must identify the caller.
+    /// </summary>
     private static byte[] WithOwnKeys(byte[] batch, Caller caller)
     {
         var json = JsonNode.Parse(batch)!;

@@ -3,10 +3,10 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>The versions of a row of a shared table.</summary>
+/// <summary>The HTTP handlers that read the versions of a shared table's row, and resolve its conflict.</summary>
 internal static class SharedRow
 {
-    /// <summary>Answers a request that is about the versions of a row.</summary>
+    /// <summary>Serves a request that is about the versions of a row.</summary>
     public static ValueTask AnswerAsync(Call call, Table table) => !call.IsWrite ? GetAsync(call, table)
         : call.Options.Copies?.Resolve is { } context ? ResolveAsync(call, table, context)
         : call.RefuseAsync(Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve"));
@@ -30,7 +30,9 @@ internal static class SharedRow
         }
     }
 
-    /// <summary>Answers <c>GET …/rows/{key}?conflicts=true</c>: all versions, and the context of a write that replaces them.</summary>
+    /// <summary>
+    /// Serves <c>GET …/rows/{key}?conflicts=true</c>: all versions, and the context of a write that replaces them.
+    /// </summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
         var problem = call.Query.TakeSwitch("conflicts", out var wantsVersions);

@@ -2,7 +2,10 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>Reads what a request of another site names, for <see cref="SiteRights"/> to decide.</summary>
+/// <summary>
+/// Extracts the site or table from the path of another site's request, so that <see cref="SiteRights"/> can decide on
+/// access.
+/// </summary>
 internal static class SiteAccess
 {
     public static Caller? OfChanges(Call call, Caller site) => SitePath.Read(call, out var name) is null ? SiteRights.OfChanges(site, name) : null;

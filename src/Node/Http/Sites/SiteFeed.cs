@@ -8,12 +8,13 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// <c>GET /v1/sites/{name}/changes</c>: the site of this name asks for what it lacks. <c>from=REVISION</c> follows what is written, and waits for it
-/// as long as <c>wait</c> says. <c>copy=TABLE&amp;at=REVISION&amp;after=PLACE</c> reads a table page by page.
+/// <c>GET /v1/sites/{name}/changes</c>: the site of this name pulls changes from this one. <c>from=REVISION</c> follows
+/// the change log, and waits for changes as long as <c>wait</c> allows.
+/// <c>copy=TABLE&amp;at=REVISION&amp;after=POSITION</c> reads a table page by page.
 /// </summary>
 internal static class SiteFeed
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Serves the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var (copy, after, id, lineage) = (call.Query.Take("copy"), call.Query.Take("after") ?? "", call.Query.Take("id"), call.Query.Take("lineage"));
@@ -33,7 +34,9 @@ internal static class SiteFeed
             : feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
     }
 
-    /// <summary>What <c>Accept</c> states. Older sites state nothing.</summary>
+    /// <summary>
+    /// Reads the page format and the id of the table list from <c>Accept</c>. Older sites send neither.
+    /// </summary>
     private static (byte Format, ulong? List) AcceptedBy(Call call)
     {
         var stated = MediaTypeHeaderValue.TryParse(call.Request.Headers.Accept, out var accepted)
@@ -58,7 +61,7 @@ internal static class SiteFeed
 
     private static async ValueTask SendInPartsAsync(Call call, byte[] first, IEnumerable<ReadOnlyMemory<byte>> rest)
     {
-        // The first part stays in memory, and each further one is both in its reader and in the server.
+        // The first chunk stays in memory, and each further one is held by both its reader and the server.
         if (call.RefuseLongAnswer(3L * first.Length) is { } refusal)
         {
             await call.RefuseAsync(refusal);
@@ -69,7 +72,7 @@ internal static class SiteFeed
         {
             if (HttpProtocol.IsHttp10(call.Request.Protocol))
             {
-                // Some proxies ask so. Without chunks, only the length shows that a page broke off.
+                // Some proxies use HTTP/1.0. Without chunked encoding, only the length reveals a truncated page.
                 call.Response.ContentLength = first.Length + rest.Sum(static part => (long)part.Length);
             }
 
@@ -86,7 +89,7 @@ internal static class SiteFeed
         }
         catch (IOException)
         {
-            // The page must not seem whole.
+            // A truncated page must not look complete.
             call.Abort();
         }
     }

@@ -7,15 +7,17 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary><c>GET /v1/sites</c>: the other sites, and how far each has been heard, which the leader knows.</summary>
+/// <summary>
+/// <c>GET /v1/sites</c>: lists the other sites, and how far each has been replicated. The leader serves it.
+/// </summary>
 internal static class SiteList
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Serves the request.</summary>
     public static ValueTask AnswerAsync(Call call) => call.Query.RefuseRest() is { } problem
         ? call.RefuseAsync(problem)
         : SiteListing.RunAsync(call);
 
-    /// <summary>Answers <c>POST /v1/sites/{name}/compare</c>.</summary>
+    /// <summary>Serves <c>POST /v1/sites/{name}/compare</c>.</summary>
     public static ValueTask CompareAsync(Call call) =>
         (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
         ? call.RefuseAsync(problem)

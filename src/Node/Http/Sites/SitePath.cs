@@ -4,20 +4,20 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>What requests about sites have in common.</summary>
+/// <summary>The paths of the requests about sites.</summary>
 internal static class SitePath
 {
     /// <summary>What their paths begin with.</summary>
     public const string Root = "/v1/sites/";
 
-    /// <summary>The end of the path at which another site asks for what it does not have.</summary>
+    /// <summary>The suffix of the path from which another site pulls changes.</summary>
     public const string Changes = "/changes";
 
-    /// <summary>The end of the path that begins a comparison.</summary>
+    /// <summary>The suffix of the path that starts a comparison.</summary>
     public const string Compare = "/compare";
 
     /// <summary>Reads a site's name from the path.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The validation error; null if it is valid.</returns>
     public static Problem? Read(Call call, out string name)
     {
         var path = call.Target.Path.AsSpan(Root.Length);

@@ -6,15 +6,16 @@ using RaftCluster.Node.Tables;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// <c>PUT /v1/sites/{name}</c>: <c>{"urls":["http://us1:8001"]}</c> says where another site is, <c>{"own":true}</c> that this cluster is
-/// called so, and <c>{"join":"orders"}</c> that a table of this cluster may join that of the others.
+/// <c>PUT /v1/sites/{name}</c>: <c>{"urls":["http://us1:8001"]}</c> registers another site, <c>{"own":true}</c> gives
+/// this cluster the name, and <c>{"join":"orders"}</c> permits a table of this cluster to be merged with that of the
+/// others.
 /// </summary>
 internal static class SitePut
 {
     private const int Longest = 64 << 10;
     public const int MostUrls = 16;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Serves the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         var problem = SitePath.Read(call, out var name) ?? call.Query.RefuseRest();
@@ -92,10 +93,10 @@ internal static class SitePut
     }
 }
 
-/// <summary><c>DELETE /v1/sites/{name}</c>: nothing more comes from there. The tables stay as they are.</summary>
+/// <summary><c>DELETE /v1/sites/{name}</c>: stops replicating from that site. The tables stay as they are.</summary>
 internal static class SiteDelete
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Serves the request.</summary>
     public static ValueTask AnswerAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RefuseRest()) is { } problem
         ? call.RefuseAsync(problem)
         : WritePath.RunAsync(call, new SiteRemoval(name), body: default);

@@ -4,18 +4,20 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Subscriptions;
 
-/// <summary>A JSON object with events in it. It goes out in pieces, so that no event is copied whole.</summary>
+/// <summary>
+/// A JSON response that contains a subscription's events. It is sent in chunks, so that no event is copied whole.
+/// </summary>
 internal sealed class EventAnswer
 {
     private const int Piece = 256 << 10;
 
-    /// <summary>A client that reads nothing for so long must not keep the memory of its events from others.</summary>
+    /// <summary>A client that reads nothing for this long is disconnected, to free the memory of its events.</summary>
     private static readonly TimeSpan _longestStall = TimeSpan.FromSeconds(30);
 
     private readonly ArrayBufferWriter<byte> _frame = new(256);
     private readonly List<(int At, ReadOnlyMemory<byte> Json)> _events = [];
 
-    /// <summary>Answers with the members that <paramref name="write"/> writes.</summary>
+    /// <summary>Responds with the JSON members that <paramref name="write"/> writes.</summary>
     public static async ValueTask EndAsync(Call call, Action<Utf8JsonWriter, EventAnswer> write)
     {
         var answer = new EventAnswer();
@@ -39,7 +41,7 @@ internal sealed class EventAnswer
     /// <summary>Writes an event as the next value.</summary>
     public void Add(Utf8JsonWriter json, ReadOnlyMemory<byte> one)
     {
-        // A digit keeps its place.
+        // A single digit is the placeholder.
         json.WriteNumberValue(0);
         _events.Add(((int)json.BytesCommitted + json.BytesPending - 1, one));
     }

@@ -3,8 +3,8 @@ using System.Text.Json;
 namespace RaftCluster.Node.Http.Subscriptions;
 
 /// <summary>
-/// Shows a request's body in the audit log. Only members that are known to hold no secret keep their values, since a
-/// misplaced or misspelt one is written down before it is refused.
+/// Redacts the body of a subscription request for the audit log. Only members that are known to hold no secret keep
+/// their values, because a misplaced or misspelt secret is logged before the request is rejected.
 /// </summary>
 internal static class HiddenSecrets
 {

@@ -6,7 +6,7 @@ using RaftCluster.Node.Subscriptions;
 
 namespace RaftCluster.Node.Http.Subscriptions;
 
-/// <summary>Writes the answers about subscriptions.</summary>
+/// <summary>Writes the responses about subscriptions.</summary>
 internal static class SubscriptionAnswers
 {
     public static ValueTask ShowAsync(Call call, SubscriptionDefined defined)
@@ -110,7 +110,7 @@ internal static class SubscriptionAnswers
 /// <summary>Writes a state in lower case.</summary>
 internal sealed class StateConverter() : JsonStringEnumConverter<SubscriptionState>(JsonNamingPolicy.CamelCase);
 
-/// <summary>How a subscription's status is written.</summary>
+/// <summary>The JSON serializer context for a subscription's status.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,

@@ -9,10 +9,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Subscriptions;
 
-/// <summary>Reads the requests under <c>/v1/subscriptions</c>.</summary>
+/// <summary>
+/// The HTTP handlers under <c>/v1/subscriptions</c>. They parse the requests, and pass them to <c>Api</c>.
+/// </summary>
 internal static class SubscriptionCalls
 {
-    /// <summary>How many events a take, and how many letters a page has, unless the request says otherwise.</summary>
+    /// <summary>The default number of events in a claim, and of dead letters on a page.</summary>
     public const int UsualCount = 100;
 
     private const int LongestDefinition = 64 << 10;
@@ -106,7 +108,7 @@ internal static class SubscriptionCalls
         var wait = options.WaitParameter ?? TimeSpan.Zero;
         if (options.WaitParameter is not null && !options.IsForwarded)
         {
-            // The wait is for events; saving the claim has its own time.
+            // The wait is for events. Saving the claim gets its own time in addition.
             var both = wait + call.Api.Options.Wait;
             options.Wait = both < RequestOptions.LongestWait ? both : RequestOptions.LongestWait;
         }

@@ -5,7 +5,8 @@ using static RaftCluster.Node.Http.RouteVerb;
 namespace RaftCluster.Node.Http.Subscriptions;
 
 /// <summary>
-/// The paths of subscriptions. The rights in each one are checked by <c>Api</c>, which knows what it covers.
+/// The routes of subscriptions. They require only the right to read, because <c>Api</c> checks access against the rows
+/// that each subscription covers.
 /// </summary>
 internal static class SubscriptionRoutes
 {
@@ -14,7 +15,7 @@ internal static class SubscriptionRoutes
 
     private const string One = Root + "/{name}";
 
-    /// <summary>All of them.</summary>
+    /// <summary>All routes of subscriptions.</summary>
     public static Route[] All { get; } =
     [
         Of(Root, Get(SubscriptionCalls.ListAsync, SubscriptionSpec.List)),

@@ -3,10 +3,10 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>GET /v1/tables/{table}</c> and <c>HEAD</c>: what its rows are.</summary>
+/// <summary><c>GET /v1/tables/{table}</c> and <c>HEAD</c>: returns a table's definition.</summary>
 internal static class ReadTable
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
@@ -32,7 +32,9 @@ internal static class ReadTable
         return call.EndAsync(TableWriter.One(found));
     }
 
-    /// <summary>It says what the table holds, which changes without a definition: so it has no entity tag.</summary>
+    /// <summary>
+    /// A built-in table's response includes its size, which changes without a new definition. So it has no entity tag.
+    /// </summary>
     private static ValueTask ShowBuiltInAsync(Call call, byte[] shown, long revision)
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);

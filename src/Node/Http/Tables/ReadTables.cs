@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /v1/tables</c> and <c>HEAD</c>: all tables, the built-in one first.</summary>
 internal static class ReadTables
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var problem = RowsRead.ReadRevision(in call.Query, out var revision)
@@ -22,7 +22,7 @@ internal static class ReadTables
     public static ValueTask ShowAsync(Call call, Result.TablesListed tables)
     {
         call.SetHeaders(StatusCodes.Status200OK, tables.Revision);
-        // What a table counts beside its text covers the numbers of its item.
+        // Table.Bytes has an allowance beyond the definition's text, which covers the numbers of its item.
         return LongAnswer.EndAsync(call, Write, tables.Items.Sum(static item => item.Table.Bytes));
 
         void Write(Utf8JsonWriter json)

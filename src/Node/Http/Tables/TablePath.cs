@@ -4,11 +4,11 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>The name of a table in a path.</summary>
+/// <summary>Parses the name of a table in a path.</summary>
 internal static class TablePath
 {
     /// <summary>Reads the name of a table that is to be read.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out string table)
     {
         table = call.TableText;
@@ -22,7 +22,7 @@ internal static class TablePath
     }
 
     /// <summary>Reads the name of a table that is to be written.</summary>
-    /// <returns>What is wrong with it; null when nothing is.</returns>
+    /// <returns>The error; null if it is valid.</returns>
     public static Problem? ReadForWriting(Call call, out string table) =>
         Read(call, out table) ?? TableChecks.CheckWritable("table", table);
 }

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http;
 /// <summary>Writes a table as JSON.</summary>
 internal static class TableWriter
 {
-    /// <summary>A table by itself, in the form that can be put again.</summary>
+    /// <summary>A single table, in the form that a PUT accepts.</summary>
     public static byte[] One(Table table) => JsonText.Write(json =>
     {
         json.WriteStartObject();
@@ -19,16 +19,16 @@ internal static class TableWriter
     /// <inheritdoc cref="WriteItem"/>
     public static byte[] Item(Table table, TableSize? size) => JsonText.Write(json => WriteItem(json, table, size));
 
-    /// <summary>A table in a list, with its place in history.</summary>
-    /// <param name="json">Where to.</param>
+    /// <summary>A table as an item of a list, with its revisions.</summary>
+    /// <param name="json">The writer.</param>
     /// <param name="table">The table.</param>
-    /// <param name="size">How much it holds; null for a list of an earlier revision, which does not say.</param>
+    /// <param name="size">Its size; null in a list at an earlier revision.</param>
     public static void WriteItem(Utf8JsonWriter json, Table table, TableSize? size)
     {
         json.WriteStartObject();
         WriteName(json, table);
         DefinitionWriter.WriteListed(json, table.Definition);
-        // Only the copies of a table without a leader know its size.
+        // Only the replicas of a table without a leader know its size.
         if (size is { } holds && table.Definition.Leaderless is null)
         {
             json.WriteNumber("rows", holds.Rows);

@@ -5,13 +5,13 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>PUT</c> and <c>DELETE /v1/tables/{table}</c>.</summary>
+/// <summary><c>PUT</c> and <c>DELETE /v1/tables/{table}</c>: defines or drops a table.</summary>
 internal static class WriteTable
 {
-    /// <summary>The longest definition, in bytes: room for a thousand columns.</summary>
+    /// <summary>The maximum length of a definition, in bytes: enough for a thousand columns.</summary>
     private const int Longest = 1 << 20;
 
-    /// <summary>Makes a table, or defines it anew.</summary>
+    /// <summary>Creates a table, or changes its definition.</summary>
     public static async ValueTask PutAsync(Call call)
     {
         var isForced = false;
@@ -39,7 +39,8 @@ internal static class WriteTable
                 return;
             }
 
-            // Requests for such rows ask no leader, and so go by the definition that this node has.
+            // Requests for such rows use this node's definition without consulting a leader, so it must be applied here
+            // first.
             call.AwaitsOwnWrite = stated.Definition.Leaderless is not null;
             await WritePath.RunAsync(call, new TablePut(table, stated, isForced), request.Body);
         }

@@ -8,13 +8,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Transactions;
 
-/// <summary><c>POST /v1/txn</c>: operations that happen together or not at all, in one revision.</summary>
+/// <summary><c>POST /v1/txn</c>: operations that are applied atomically, in one revision.</summary>
 internal static class Transact
 {
-    /// <summary>A longer answer goes out in slices.</summary>
+    /// <summary>A longer response is sent in slices.</summary>
     private const int SliceBytes = 256 << 10;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         var problem = call.Query.RefuseRest() ?? (call.Options.Condition is { } header
@@ -35,17 +35,28 @@ internal static class Transact
             }
 
             problem ??= input!.HasReads ? Refusals.OfWaitingRows(call.Api) : null;
-            await (problem is not null ? call.RefuseAsync(problem)
-                : TransactionQuery.IsOne(call, input!) ? TransactionRead.AnswerAsync(call, input!, request!.Body)
-                : CopyTransaction.TableOf(call, input!) is { } table
-                    ? AddAsync(call, table, input!, request!.Body)
-                : HomeRequest.TransactAsync(call, input!, request!.Body));
+            if (problem is not null)
+            {
+                await call.RefuseAsync(problem);
+            }
+            else if (TransactionQuery.IsOne(call, input!))
+            {
+                await TransactionRead.AnswerAsync(call, input!, request!.Body);
+            }
+            else if (CopyTransaction.TableOf(call, input!) is { } table)
+            {
+                await AddAsync(call, table, input!, request!.Body);
+            }
+            else
+            {
+                await HomeRequest.TransactAsync(call, input!, request!.Body);
+            }
         }
     }
 
-    /// <summary>Answers with what a transaction did.</summary>
+    /// <summary>Responds with a transaction's result.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="result">What it did.</param>
+    /// <param name="result">The result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask ShowAsync(Call call, Result.Transacted result, IRowReader? view) =>
         view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.Small
@@ -61,7 +72,9 @@ internal static class Transact
         _ => 0,
     };
 
-    /// <summary>The transaction is done, so its answer waits for room.</summary>
+    /// <summary>
+    /// The transaction is already applied, so its response waits for memory instead of being rejected.
+    /// </summary>
     private static async ValueTask ShowLaterAsync(Call call, Result.Transacted result)
     {
         var (budgets, held) = (call.Api.Budgets, BytesOf(result));
@@ -69,14 +82,14 @@ internal static class Transact
         {
             waiting.Resize(held);
 
-            // The response reserves for itself, slice by slice.
+            // The reservation is released at once, because the response reserves for itself, slice by slice.
             using var turn = await budgets.Responses.ReserveAsync(held, call.BudgetOwner, call.Aborted);
         }
 
         await ShowNowAsync(call, result, view: null);
     }
 
-    /// <summary>Needs the view only until it returns.</summary>
+    /// <summary>Writes the response. It uses the view only until it returns.</summary>
     private static ValueTask ShowNowAsync(Call call, Result.Transacted result, IRowReader? view)
     {
         var answer = TransactionResults.Show(call.Api, result, view);
@@ -110,10 +123,12 @@ internal static class Transact
         return SendAsync(call, answer, held);
     }
 
-    /// <summary>Sends the rest in slices. The answer keeps room for its rows and for its longest slice.</summary>
+    /// <summary>
+    /// Sends the rest in slices. The response keeps memory reserved for its rows and for its longest slice.
+    /// </summary>
     private static async ValueTask SendAsync(Call call, AnswerRows answer, long held)
     {
-        // Until the answer has begun, the server holds what is written twice.
+        // Until the response has started, the server holds two copies of what is written.
         await call.Response.StartAsync(call.Aborted);
         var body = call.Response.BodyWriter;
         while (true)
@@ -125,7 +140,7 @@ internal static class Transact
                 return;
             }
 
-            // However quickly the client takes the slices, agreement gets this thread in between.
+            // Yield between slices, so that consensus gets this thread however quickly the client reads.
             await Task.Yield();
         }
     }

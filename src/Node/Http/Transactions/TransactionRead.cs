@@ -5,22 +5,22 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Transactions;
 
 /// <summary>
-/// A transaction that only reads: answered from one view of the rows, as a <c>GET</c> is, with what it would answer if it went through the
-/// log. There it would hold up all writes on every node.
+/// A transaction that only reads. It is served from one view of the rows, like a <c>GET</c>, and returns the same as it
+/// would through the log, where it would delay all writes on every node.
 /// </summary>
 internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byte> sent) : RowsRead
 {
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> Body => sent;
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     /// <param name="call">The request.</param>
-    /// <param name="input">What it asks for.</param>
+    /// <param name="input">The parsed transaction.</param>
     /// <param name="body">Its body.</param>
     public static ValueTask AnswerAsync(Call call, TransactionInput input, ReadOnlyMemory<byte> body)
     {
         call.OnlyReads = true;
-        // Transactions have always shown the newest rows, and no options were asked for that.
+        // Transactions always read the newest rows, whatever consistency the request specifies.
         call.Options.ReadNewest();
         return ReadPath.RunAsync(call, new TransactionRead(input, body));
     }

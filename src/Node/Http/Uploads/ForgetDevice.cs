@@ -2,12 +2,12 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.Uploads;
 
-/// <summary><c>DELETE /v1/devices/{device}</c>: the cluster forgets a device's last upload.</summary>
+/// <summary><c>DELETE /v1/devices/{device}</c>: removes the record of a device's last upload.</summary>
 internal static class ForgetDevice
 {
     public const string Root = "/v1/devices/";
 
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
         var key = call.Target.Path[Root.Length..].ToLowerInvariant();

@@ -3,10 +3,10 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Uploads;
 
-/// <summary><c>POST /v1/uploads</c>: the writes that a device made by itself.</summary>
+/// <summary><c>POST /v1/uploads</c>: applies the writes that a device made offline.</summary>
 internal static class PostUpload
 {
-    /// <summary>Answers the request.</summary>
+    /// <summary>Handles the request.</summary>
     public static async ValueTask AnswerAsync(Call call)
     {
         if ((call.Query.RefuseRest() ?? RefuseHeaders(call.Options)) is { } wrong)
@@ -33,7 +33,7 @@ internal static class PostUpload
         }
     }
 
-    /// <summary>Answers with the writes that were refused.</summary>
+    /// <summary>Responds with the writes that were rejected.</summary>
     public static ValueTask ShowAsync(Call call, Uploaded upload)
     {
         call.SetHeaders(StatusCodes.Status200OK, upload.Revision);

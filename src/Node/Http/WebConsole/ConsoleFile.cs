@@ -12,15 +12,15 @@ namespace RaftCluster.Node.Http.WebConsole;
 /// <param name="Tag">Its entity tag: it changes with the content.</param>
 internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHeaderValue Tag)
 {
-    /// <summary>What the console's paths begin with.</summary>
+    /// <summary>The prefix of the console's paths.</summary>
     public const string Root = "/ui/";
 
     /// <summary>The page itself.</summary>
     public const string Page = "index.html";
 
     /// <summary>
-    /// The page takes everything from this node and nothing from elsewhere, runs no script but its own, and can make no element
-    /// out of text: rows hold what anybody wrote.
+    /// The content security policy. The page loads only from this node, runs only its own scripts, and can't create
+    /// elements from text, because rows hold untrusted content.
     /// </summary>
     public const string Policy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
@@ -33,7 +33,9 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
     /// <summary>All files, by name.</summary>
     public static FrozenDictionary<string, ConsoleFile> All => _all.Value;
 
-    /// <summary>Answers the request. Only the names of files are looked up, as they stand in the path: nothing is a folder.</summary>
+    /// <summary>
+    /// Handles the request. The rest of the path is looked up literally as a file's name, so it can't traverse folders.
+    /// </summary>
     public static ValueTask AnswerAsync(Call call)
     {
         if (call.Query.RefuseRest() is { } problem)
@@ -54,7 +56,7 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
         call.SetHeaders(isKnown ? StatusCodes.Status304NotModified : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
         headers.ETag = Tag.ToString();
-        // Asked for each time, and mostly answered with 304: after an upgrade nobody sees a mixture of two versions.
+        // The browser revalidates each time, and mostly gets 304. So it never mixes two versions after an upgrade.
         headers.CacheControl = "no-cache";
         headers.ContentSecurityPolicy = Policy;
         headers.XContentTypeOptions = "nosniff";

@@ -4,21 +4,21 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What a member says of its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
-/// <param name="Id">The id of its copy.</param>
+/// <summary>What a member reports about its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
+/// <param name="Id">The id of its replica.</param>
 /// <param name="Weight">The weight that it was started with.</param>
 /// <param name="IsLow">Whether the disk is below its reserve.</param>
 /// <param name="Zone">The zone that it was started with.</param>
 internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
 {
-    /// <summary>Reads an answer.</summary>
+    /// <summary>Reads a response.</summary>
     public static DiskReply Of(CopyAnswer answer) => new(
         BitConverter.ToUInt64(answer.Record.Span),
         BitConverter.ToInt32(answer.Record.Span[8..]),
         answer.Record.Span[12] == 1,
         Encoding.UTF8.GetString(answer.Record.Span[13..]));
 
-    /// <summary>Writes the answer.</summary>
+    /// <summary>Writes the response.</summary>
     public CopyAnswer ToAnswer() => CopyAnswer.Tell((byte[])
     [
         .. BitConverter.GetBytes(Id), .. BitConverter.GetBytes(Weight), IsLow ? (byte)1 : (byte)0,
@@ -26,10 +26,13 @@ internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
     ]);
 }
 
-/// <summary>A member that takes no rows now, and why.</summary>
+/// <summary>A member that can't accept rows now, and why.</summary>
 internal sealed record Obstacle(string Node, string Why);
 
-/// <summary>Asks the members for their disks, mostly on the leader, and remembers who answers. For any thread.</summary>
+/// <summary>
+/// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. Partition
+/// placement is planned from this. Thread-safe.
+/// </summary>
 internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
 {
     /// <summary>A member that takes longer to respond is reported as silent.</summary>
@@ -37,7 +40,9 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
 
     private static readonly TimeSpan _every = TimeSpan.FromMilliseconds(400);
 
-    /// <summary>An answer says nothing after so long: this node may not have led in between.</summary>
+    /// <summary>
+    /// A response is stale after this long, because this node may not have been the leader in between.
+    /// </summary>
     private static readonly TimeSpan _stale = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
@@ -46,9 +51,9 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
     /// <summary>How many partitions each disk may fetch at a time.</summary>
     public MoveAllowances Allowances { get; } = new(parts.Time);
 
-    /// <summary>Asks those members that were not asked a moment ago.</summary>
-    /// <param name="isUrgent">Whether to ask them too.</param>
-    /// <returns>Completes when all have answered or failed.</returns>
+    /// <summary>Polls the members that were not polled a moment ago.</summary>
+    /// <param name="isUrgent">Whether to poll those too.</param>
+    /// <returns>Completes when all have responded or failed.</returns>
     public Task RefreshAsync(bool isUrgent = false)
     {
         lock (_gate)
@@ -77,7 +82,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         }
     }
 
-    /// <summary>A member's last answer; null when it has failed to give one.</summary>
+    /// <summary>A member's last response; null if its last poll failed or is stale.</summary>
     public DiskReply? Of(string node)
     {
         lock (_gate)
@@ -86,10 +91,10 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         }
     }
 
-    /// <summary>Whether a disk has answered.</summary>
+    /// <summary>Whether a disk has responded.</summary>
     public bool Answers(Disk disk) => Of(disk.Node)?.Id == disk.Id;
 
-    /// <summary>How long a member has not answered.</summary>
+    /// <summary>The time since a member last responded.</summary>
     public TimeSpan SilenceOf(string node)
     {
         lock (_gate)
@@ -120,7 +125,10 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         return [.. found.OrderBy(obstacle => obstacle.Node, StringComparer.Ordinal)];
     }
 
-    /// <summary>Some settings with the members as they are now. A member's own values count only at first.</summary>
+    /// <summary>
+    /// Updates placement settings with the current members. The zone and weight that a member reports apply only until
+    /// the settings have their own.
+    /// </summary>
     public PlacementSettings Update(PlacementSettings settings)
     {
         var all = parts.Gossip.Members;
@@ -152,7 +160,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         return settings;
     }
 
-    /// <summary>The members for a plan. Those take partitions that answer and have room.</summary>
+    /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
     public List<Candidate> Candidates(PlacementSettings settings) =>
     [
         .. parts.Gossip.Members.Select(settings.CandidateOf)
@@ -161,7 +169,10 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
 
     private bool Takes(Disk disk) => Of(disk.Node) is { IsLow: false } && Answers(disk) && !Allowances.IsFull(disk);
 
-    /// <summary>After a recovery the former members join again, and must find their zones and weights.</summary>
+    /// <summary>
+    /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
+    /// weights.
+    /// </summary>
     private bool AwaitsMembers(PlacementSettings settings) => settings.ResumedIn < parts.Options.Epoch
         && parts.Tables.Placed.Any(
             table => parts.Layouts.Of(table.Created) is { } layout && settings.Holds(layout, parts.Options.Epoch));
@@ -170,7 +181,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
 
     private async Task AskAsync(string node, Member member)
     {
-        // A question about each table brings its newest layout along: after a recovery a disk may be ahead of the log.
+        // One request per table brings back its newest layout: after a recovery, a disk may be ahead of the log.
         var requests = parts.Tables.Placed.Select(table => CopyKey.Partition(table.Created, 0)).DefaultIfEmpty()
             .Select(partition => CopyRequest.About(CopyQuestion.Disk, partition));
         try
@@ -186,7 +197,7 @@ internal sealed class DiskSurvey(CopyParts parts, CopyServer server)
         }
         catch (ObjectDisposedException)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 

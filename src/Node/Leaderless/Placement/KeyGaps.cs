@@ -4,13 +4,13 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The ranges without records that lists have found in each placed partition since its last write. A page of long
-/// rows has few of them, and would otherwise read the next row of every partition again. For any thread.
+/// Caches the key ranges that range reads have found empty in each placed partition, until its next write. A page of
+/// large rows has few rows, so without this each page would read the next row of every partition again. Thread-safe.
 /// </summary>
 /// <param name="writesIn">A count that rises with each write of a partition, before the write is acknowledged.</param>
 internal sealed class KeyGaps(Func<long, long> writesIn)
 {
-    /// <summary>So many lists can be at different keys of a partition.</summary>
+    /// <summary>This many range reads can be at different keys of a partition.</summary>
     private const int MaxPerPartition = 32;
     private const long MaxBytes = 4 << 20;
     private const int BytesBesideKeys = 80;
@@ -19,11 +19,11 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     private readonly Dictionary<long, (long Writes, List<(byte[] From, byte[] To)> Gaps)> _partitions = [];
     private long _bytes;
 
-    /// <summary>The gaps for a read of some ranges. It must be called before the read takes its view.</summary>
+    /// <summary>The gaps for a read of some ranges. It must be called before the read takes its snapshot.</summary>
     public IKeyGaps For((byte[] From, byte[] To)[] ranges) => new Reading(
         this, ranges.Select(range => CopyKey.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn));
 
-    /// <summary>Forgets all of them.</summary>
+    /// <summary>Empties the cache.</summary>
     public void Clear()
     {
         lock (_gate)

@@ -2,25 +2,29 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A member's copy. A member that has lost its copy comes back with another id.</summary>
+/// <summary>Identifies a member's replica. A member that has lost its replica comes back with another id.</summary>
 /// <param name="Node">The member.</param>
-/// <param name="Id">The random id of its copy; 0 while the member has never told one.</param>
+/// <param name="Id">The random id of its replica; 0 until the member has reported one.</param>
 internal readonly record struct Disk(string Node, ulong Id);
 
-/// <summary>Where a partition of a placed table is.</summary>
+/// <summary>
+/// Which disks own one partition of a placed table. During a move it names both the current and the next owners, and
+/// requests need a quorum in each set.
+/// </summary>
 /// <param name="Step">The version of the table's layout in which this was last changed.</param>
-/// <param name="Holders">The disks that hold it.</param>
-/// <param name="Next">The disks that hold it after its move; empty when it does not move.</param>
+/// <param name="Holders">The disks that own it.</param>
+/// <param name="Next">The disks that own it after its move; empty when it is not moving.</param>
 internal sealed record Layout(long Step, ImmutableArray<Disk> Holders, ImmutableArray<Disk> Next)
 {
-    /// <summary>Whether it moves.</summary>
+    /// <summary>Whether it is moving.</summary>
     public bool IsMoving => !Next.IsEmpty;
 
-    /// <summary>The holders, and behind them the new ones among the next.</summary>
+    /// <summary>The owners, followed by the new ones among the next owners.</summary>
     public IEnumerable<Disk> All => Holders.Union(Next);
 
     /// <summary>
-    /// The disks that must fetch it for its move. When copies become fewer, those that stay may all lack a write.
+    /// The disks that must fetch it for its move. When replicas become fewer, that is all next owners, because those
+    /// that stay may all lack a write.
     /// </summary>
     public IEnumerable<Disk> Fillers
     {
@@ -36,11 +40,12 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Holders, Immutable
         }
     }
 
-    /// <summary>The fewest holders that share a disk with every majority.</summary>
+    /// <summary>The smallest number of owners that overlaps every majority.</summary>
     public int Half => (Holders.Length + 1) / 2;
 
     /// <summary>
-    /// Whether it may replace another in a step: it is unchanged, it keeps the holders, or it ends their move.
+    /// Whether it may replace another layout in a step: it is unchanged, it keeps the owners, or it completes their
+    /// move.
     /// </summary>
     public bool Follows(Layout before, long step)
     {
@@ -54,7 +59,9 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Holders, Immutable
         return this == before || (Step == step && (Holders == before.Holders || Holders == before.Next));
     }
 
-    /// <summary>The same for counting answers, on the node with a disk.</summary>
+    /// <summary>
+    /// Converts it to the form in which quorums are counted, for the node with the disk <paramref name="own"/>.
+    /// </summary>
     public HolderSet SeenBy(Disk own)
     {
         ImmutableArray<Disk> all = [.. All];

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The newest layouts of this node's log, its disk and the other copies' answers. A node whose log is behind hears of a
-/// move from the first copy that knows of it, so requests need no leader. For any thread.
+/// Caches the newest layout of each placed table (which disks own which partitions), from this node's Raft log, its
+/// disk and the responses of other replicas. A node whose log is behind learns of a move from the first replica that
+/// knows of it, so requests need no leader. Thread-safe.
 /// </summary>
 internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
 {
@@ -17,7 +18,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
     private volatile PlacementSettings _settings = PlacementSettings.None;
     private long _version = -1;
 
-    /// <summary>The rows in the log.</summary>
+    /// <summary>The placement rows in the state machine.</summary>
     public PlacementRows Rows => rows;
 
     /// <summary>This node's disk.</summary>
@@ -33,20 +34,22 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
-    /// <summary>The layout of the table that a revision made; null when this node knows none.</summary>
+    /// <summary>The layout of a table, by the revision that created it; null when this node knows none.</summary>
     public TableLayout? Of(long table) => Find(table)?.Layout;
 
-    /// <summary>The holders of a placed partition; nobody when its table is dropped.</summary>
+    /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
     public HolderSet HoldersOf(long partition) =>
         Find(CopyKey.TableOf(partition)) is { } known && CopyKey.NumberOf(partition) is var at && at < known.Sets.Length
             ? known.Sets[at] ??= known.Layout.Partitions[at].SeenBy(Own)
             : _nobody;
 
-    /// <summary>The request that has another copy sync this node's layout and finish its waiting writes.</summary>
+    /// <summary>
+    /// Builds the request that makes another replica store this node's layout and finish its pending writes.
+    /// </summary>
     public CopyRequest Fence(long table) =>
         new(CopyQuestion.Fence, CopyKey.Of(CopyKey.Partition(table, 0), []), 0, Find(table)?.Encoded);
 
-    /// <summary>Takes a layout if it is newer.</summary>
+    /// <summary>Adopts a layout if it is newer.</summary>
     public void Learn(long table, ReadOnlySpan<byte> encoded)
     {
         lock (_gate)
@@ -66,7 +69,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
-    /// <summary>Completes when a table's layout is on the disk, so that this node never names an older one.</summary>
+    /// <summary>Completes when a table's layout is on disk, so that this node never reports an older one.</summary>
     public async ValueTask KeepAsync(long table)
     {
 #if CHAOS
@@ -83,7 +86,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
-    /// <summary>Reads all layouts anew, since this node's disk has another id or other tables.</summary>
+    /// <summary>Clears the cache, because this node's disk has another id or other tables.</summary>
     public void Reset()
     {
         lock (_gate)
@@ -93,7 +96,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
-    /// <summary>Forgets the layouts of tables that are gone.</summary>
+    /// <summary>Forgets the layouts of dropped tables.</summary>
     public void Prune(TableRouter tables)
     {
         foreach (var table in _known.Keys.Where(tables.IsGone))
@@ -102,7 +105,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
-    /// <summary>Adds a question for the layout of each placed table that a frame's requests are about.</summary>
+    /// <summary>Adds a layout request for each placed table that a frame's requests refer to.</summary>
     public void AddQuestions(List<CopyRequest> requests)
     {
         HashSet<long>? tables = null;
@@ -117,7 +120,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         }
     }
 
-    /// <summary>Answers such a question: <c>disk:u64, [the layout, if it is newer]</c>.</summary>
+    /// <summary>Serves a layout request: <c>disk:u64, [the layout, if it is newer]</c>.</summary>
     public CopyAnswer Answer(in CopyRequest request)
     {
         var known = Find(CopyKey.TableOf(request.Place));
@@ -128,10 +131,12 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
         return CopyAnswer.Tell((byte[])[.. BitConverter.GetBytes(Own.Id), .. newer]);
     }
 
-    /// <summary>Takes the answers to the added questions, and marks the others with the disk that gave them.</summary>
+    /// <summary>
+    /// Processes the responses to the added layout requests, and tags the other responses with the disk that sent them.
+    /// </summary>
     /// <param name="requests">All requests of the frame.</param>
-    /// <param name="answers">Their answers.</param>
-    /// <param name="first">The place of the first added question.</param>
+    /// <param name="answers">Their responses.</param>
+    /// <param name="first">The index of the first added request.</param>
     public void Hear(List<CopyRequest> requests, CopyAnswer[] answers, int first)
     {
         if (first == requests.Count)
@@ -162,7 +167,7 @@ internal sealed class Layouts(string node, PlacementRows rows, OwnCopy own)
             return known;
         }
 
-        // The store shows a new table a moment before it raises its version.
+        // The store exposes a new table a moment before it raises its version.
         ReadLog();
         Learn(table, default);
         return _known.GetValueOrDefault(table);

@@ -3,7 +3,10 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Holds a member's removal back, on the leader, until placed tables can lose no row by it.</summary>
+/// <summary>
+/// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
+/// 0, and must hand off all its rows. A dead one may go if half of each partition's owners remain.
+/// </summary>
 internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey disks, Action hurry)
 {
     /// <summary>How long one request waits.</summary>
@@ -38,7 +41,8 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
         var why = $"{node} does not respond";
         try
         {
-            // A member that has just died must not be marked as leaving: only an operator could give it up then.
+            // A member that has just died must not be marked as leaving, because then only an operator could abandon
+            // it.
             if (await server.AskAsync(node, [CopyRequest.About(CopyQuestion.Disk, 0)], cancellation, PeerChannel.CopyReads)
                 .ConfigureAwait(false) is null)
             {
@@ -62,20 +66,22 @@ internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
-            // The caller's time is up, and the last reason is the best one.
+            // The caller has timed out. The last reason is the most useful one.
         }
 
         return new RemovalWait(
             string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]), IsFinal: false);
     }
 
-    /// <summary>Of two removals at the same time, the second must not take the last weight.</summary>
+    /// <summary>
+    /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
+    /// </summary>
     private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
         parts.Gossip.Members.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
             ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
             : settings;
 
-    /// <summary>A dead member hands nothing over, so half of each partition's holders must stay.</summary>
+    /// <summary>A dead member hands nothing off, so half of each partition's owners must remain.</summary>
     private RemovalWait? RefuseLoss(Table table, string node, List<Candidate> others)
     {
         var lost = parts.Layouts.Of(table.Created)?.Partitions.Count(

@@ -1,14 +1,15 @@
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Finds out, on the leader, how much fits on a disk that is too small for its share. Moves that make a disk low are
-/// cancelled, and it gets a quarter as many at a time. When a single move makes it low, it is full: it keeps what it
-/// has, and gets nothing for a while. For any thread.
+/// Limits the concurrent partition moves to each disk, on the leader, to find out how much fits on a disk that is too
+/// small for its share. Moves that make a disk low are cancelled, and it then gets a quarter as many at a time. If a
+/// single move makes it low, it counts as full: it keeps what it has, and gets nothing for a while. Thread-safe.
 /// </summary>
 internal sealed class MoveAllowances(TimeProvider time)
 {
     /// <summary>
-    /// How many moves of a table may wait for one disk. They begin and end together, since each commit costs a sync.
+    /// How many moves of a table may be pending for one disk. They start and finish in batches, because each commit
+    /// costs a sync.
     /// </summary>
     public const int Maximum = 32;
 
@@ -21,7 +22,7 @@ internal sealed class MoveAllowances(TimeProvider time)
     private readonly Lock _gate = new();
     private readonly Dictionary<Disk, Limit> _limits = [];
 
-    /// <summary>How many moves of a table may wait for a disk now.</summary>
+    /// <summary>How many moves of a table may be pending for a disk now.</summary>
     public int Of(Disk disk) => Find(disk) switch
     {
         null => Maximum,
@@ -29,10 +30,10 @@ internal sealed class MoveAllowances(TimeProvider time)
         { } limit => limit.Moves,
     };
 
-    /// <summary>Whether not even one more partition fitted on a disk a while ago.</summary>
+    /// <summary>Whether not even one more partition fitted on a disk recently.</summary>
     public bool IsFull(Disk disk) => Find(disk) is { } limit && limit.Rest >= _firstRest && IsResting(limit);
 
-    /// <summary>Some moves to a disk are cancelled because it is low.</summary>
+    /// <summary>Records that moves to a disk are cancelled because it is low.</summary>
     public void Overflowed(Disk disk, int moves)
     {
         lock (_gate)
@@ -54,7 +55,7 @@ internal sealed class MoveAllowances(TimeProvider time)
         }
     }
 
-    /// <summary>Forgets all limits: an operator has made room.</summary>
+    /// <summary>Forgets all limits, because an operator has freed space.</summary>
     public void Reset()
     {
         lock (_gate)
@@ -65,7 +66,7 @@ internal sealed class MoveAllowances(TimeProvider time)
 
     private bool IsResting(Limit limit) => time.GetElapsedTime(limit.Since) < limit.Rest;
 
-    /// <summary>A limit ends when the disk has not overflowed for a while after its rest.</summary>
+    /// <summary>A limit expires when the disk has not overflowed for a while after its backoff.</summary>
     private Limit? Find(Disk disk)
     {
         lock (_gate)

@@ -8,25 +8,28 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Moves partitions, on the leader. It commits a layout with the next holders, has the new ones fill themselves, and
-/// commits the next holders alone. All that it knows is in the log, so a new leader goes on from there.
+/// Moves the partitions of placed tables toward the <see cref="Planner"/>'s plan, on the leader. A move has three
+/// steps: commit a layout with both the current and the next owners, have the new owners fetch the rows, and commit the
+/// next owners alone. All progress is in the Raft log, so a new leader continues from there.
 /// </summary>
 internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurvey disks, ILogger logger)
 {
-    /// <summary>So many tables advance together: they share a commit's sync, and the wait for a slow member.</summary>
+    /// <summary>
+    /// This many tables advance together: they share a commit's sync, and the wait for a slow member.
+    /// </summary>
     private const int TablesAtOnce = 16;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan _betweenCommits = TimeSpan.FromSeconds(1);
 
-    /// <summary>A move is called off when one of its members is silent for so long.</summary>
+    /// <summary>A move is cancelled when one of its members is silent for this long.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(8);
 
-    /// <summary>For each table, the input of the last plan that had nothing to begin.</summary>
+    /// <summary>For each table, the input of the last plan that had no move to start.</summary>
     private readonly ConcurrentDictionary<long, (long Version, long Definition, List<Candidate> Members)> _idle = [];
     private readonly ConcurrentDictionary<long, long> _committedAt = [];
 
-    /// <summary>Works until nothing moves, or this node leads no longer.</summary>
+    /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         while (parts.Layouts.Rows.Leads && await StepAsync(stop).ConfigureAwait(false))
@@ -73,7 +76,7 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
         return isBusy;
     }
 
-    /// <returns>Whether to look again soon.</returns>
+    /// <returns>Whether to check again soon.</returns>
     private async Task<bool> AdvanceAsync(Table table, LayoutRow row, CancellationToken stop)
     {
         parts.Layouts.Learn(table.Created, row.Value);
@@ -129,7 +132,7 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
         _idle.TryGetValue(table.Created, out var last)
         && (last.Version, last.Definition) == (known.Version, table.Revision) && last.Members.SequenceEqual(members);
 
-    /// <summary>Ends the moves whose new holders are filled, and calls off those that can't end.</summary>
+    /// <summary>Completes the moves whose new owners have all rows, and cancels those that can't finish.</summary>
     private async Task<int> EndMovesAsync(
         Table table, Layout[] layouts, List<Candidate> members, long step, CancellationToken stop)
     {
@@ -181,7 +184,7 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
             || sources.Concat(layout.Fillers).Any(disk => disks.SilenceOf(disk.Node) > _patience);
     }
 
-    /// <summary>Begins moves toward the plan, those of partitions that lack a copy first.</summary>
+    /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
     private int BeginMoves(Table table, TableLayout known, Layout[] layouts, List<Candidate> members, long step)
     {
         var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
@@ -217,15 +220,18 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
         return begun;
     }
 
-    /// <summary>A disk that holds the partition already needs no room for it.</summary>
+    /// <summary>A disk that already owns the partition needs no space for it, so its limit does not apply.</summary>
     private int AllowanceOf(Disk disk, Layout move) =>
         move.Holders.Contains(disk) ? MoveAllowances.Maximum : disks.Allowances.Of(disk);
 
-    /// <summary>Those of some disks that members still have.</summary>
+    /// <summary>Those of the given disks that still belong to a member.</summary>
     public static List<Disk> Present(ImmutableArray<Disk> disks, List<Candidate> members) =>
         [.. disks.Where(disk => disk.Id != 0 && members.Exists(member => member.Disk == disk))];
 
-    /// <summary>The holders that a new one reads. A write with <c>w=1</c> may be on any of them alone.</summary>
+    /// <summary>
+    /// The mask of the owners that a new owner reads: all that remain, because a write with <c>w=1</c> may be on only
+    /// one.
+    /// </summary>
     private static ulong SourcesOf(Layout layout, List<Candidate> members)
     {
         var sources = Present(layout.Holders, members);

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Long work on a partition that another node has asked for: filling it for a move, or comparing it now. The other node
-/// asks again and again, and gets the result once there is one.
+/// Runs long jobs on a partition at another node's request: fetching its rows for a move, or comparing it now. The
+/// other node polls by repeating its request, and gets the result once there is one.
 /// </summary>
 internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
 {
@@ -18,16 +18,16 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
     private readonly Dictionary<(CopyQuestion Kind, long Partition), Job> _jobs = [];
     private readonly List<Task> _running = [];
 
-    /// <summary>Asks for a job.</summary>
+    /// <summary>Builds the request for a job.</summary>
     /// <param name="kind"><see cref="CopyQuestion.Fill"/> or <see cref="CopyQuestion.Repair"/>.</param>
     /// <param name="partition">The partition.</param>
-    /// <param name="ticket">Tells it from earlier jobs: of a fill, the step of its move.</param>
-    /// <param name="sources">The holders with which to compare.</param>
+    /// <param name="ticket">Distinguishes it from earlier jobs. For a fill, it is the step of the move.</param>
+    /// <param name="sources">The mask of the owners to compare with.</param>
     public static CopyRequest Request(CopyQuestion kind, long partition, long ticket, ulong sources) =>
         new(kind, CopyKey.Of(partition, []), (ulong)ticket, BitConverter.GetBytes(sources));
 
     /// <summary>
-    /// Reads an answer: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job goes on.
+    /// Reads a response: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job is running.
     /// </summary>
     public static Compared? ResultOf(CopyAnswer answer)
     {
@@ -38,7 +38,7 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
         { IsOneWay = told[24] == 1 };
     }
 
-    /// <summary>Begins a job unless it is begun, and tells how it stands.</summary>
+    /// <summary>Starts a job unless it is running, and returns its result if it has one.</summary>
     public CopyAnswer Answer(in CopyRequest request)
     {
         var (kind, partition) = (request.Question, CopyKey.PartitionOf(request.Place));
@@ -109,8 +109,9 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
     }
 
     /// <summary>
-    /// A source has answered a write before its fence, and then this disk gets the write; or after it, and then the
-    /// coordinator has heard of the move.
+    /// Fetches a partition for a move. Each source is first fenced: it stores the move's layout. So either it
+    /// acknowledged a write before that, and this disk fetches the write; or afterwards, and the write's coordinator
+    /// learns of the move.
     /// </summary>
     private async Task<Compared?> FillAsync(long partition, long step, ulong sources)
     {
@@ -132,7 +133,8 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
             return first;
         }
 
-        // This node may have passed a row with one holder before it got that row from another.
+        // Rows fetched from one owner may have arrived after the comparison with another scanned past them, so repeat
+        // it.
         return await CompareAsync(partition, holders, sources, pace: null).ConfigureAwait(false) is { } second
             ? first.Value.With(second) with { Rows = second.Rows }
             : null;

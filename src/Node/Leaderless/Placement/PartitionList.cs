@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Asks a copy for the rows of several partitions in the order of their keys. Ranges and rows have the places that they
-/// would have in a table of all voters, so lists and backups treat both kinds of tables alike.
+/// The request and response that read a key range across several partitions of one replica, in key order. Their storage
+/// keys have no partition, as in a table that all voters store, so range reads and backups treat both kinds of tables
+/// alike.
 /// </summary>
 internal static class PartitionList
 {
@@ -26,7 +27,9 @@ internal static class PartitionList
             CopyQuestion.List, first, 0, (byte[])[range.Descending ? (byte)1 : (byte)0, .. set, .. range.To]);
     }
 
-    /// <summary>The answer: <c>whole:u8</c>, and rows as in a backup.</summary>
+    /// <summary>
+    /// Serves the request. The response is <c>complete:u8</c>, followed by rows in the format of a backup.
+    /// </summary>
     public static CopyAnswer Answer(LocalCopy copy, in CopyRequest request)
     {
         var (table, told) = (CopyKey.TableOf(request.Place), request.Record.ToArray());
@@ -47,7 +50,7 @@ internal static class PartitionList
         return CopyAnswer.Tell(output.WrittenMemory);
     }
 
-    /// <summary>Reads an answer.</summary>
+    /// <summary>Reads a response.</summary>
     public static CopyPage Read(PlaceRange range, CopyAnswer answer)
     {
         var (isWhole, rows) = (answer.Record.Span[0] == 1, new List<KeptRow>());
@@ -59,7 +62,7 @@ internal static class PartitionList
         return new CopyPage(isWhole ? range : range.UpTo(rows[^1].Place), rows);
     }
 
-    /// <summary>Answers <see cref="CopyQuestion.Conflicts"/> about all partitions of a table.</summary>
+    /// <summary>Serves <see cref="CopyQuestion.Conflicts"/> for all partitions of a table.</summary>
     public static IEnumerable<byte[]> FindOpen(LocalCopy copy, byte[] from, int partitions)
     {
         var table = CopyKey.TableOf(from);
@@ -72,7 +75,7 @@ internal static class PartitionList
             .Take(CopyPage.MostRows);
     }
 
-    /// <summary>The part of a table's range that lies in a partition.</summary>
+    /// <summary>Maps a table's range to a partition.</summary>
     private static PlaceRange In(long partition, PlaceRange range) => range with
     {
         From = Partitions.In(partition, range.From),

@@ -4,24 +4,27 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Reads one page of a placed table. It picks a quorum of each partition, and asks each node once.</summary>
-/// <param name="parts">The ways to the copies.</param>
-/// <param name="server">Asks any copy.</param>
+/// <summary>
+/// Reads one page of a key range of a placed table. It picks a quorum of owners for each partition, and sends each node
+/// one request for all of its partitions.
+/// </summary>
+/// <param name="parts">The shared services.</param>
+/// <param name="server">Sends requests to any replica.</param>
 /// <param name="table">The table.</param>
-/// <param name="range">What is left of it, with the places of a table of all voters.</param>
-/// <param name="options">How many holders of each partition must answer.</param>
+/// <param name="range">The remaining range, as storage keys without a partition.</param>
+/// <param name="options">How many owners of each partition must respond.</param>
 internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table, PlaceRange range, RowOptions options)
 {
-    /// <summary>After so long other holders are asked too.</summary>
+    /// <summary>After this long, other owners are queried too.</summary>
     private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(250);
 
     private readonly Progress[] _partitions = new Progress[Partitions.CountOf(table)];
     private readonly List<Asked> _asked = [];
 
-    /// <summary>An empty page of the whole range, and the pages of the nodes that have answered.</summary>
+    /// <summary>An empty page of the complete range, and the pages of the nodes that have responded.</summary>
     public List<CopyPage> Pages { get; } = [new(range, [])];
 
-    /// <summary>Why some partition has too few answers for some options; null when none has.</summary>
+    /// <summary>The error if some partition has too few responses for these options; otherwise null.</summary>
     public RowOutcome.TooFewCopies? Lack(RowOptions asked)
     {
         foreach (var (holders, done) in _partitions.Select(one => (one.Holders, one.Done)))
@@ -36,9 +39,9 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
         return null;
     }
 
-    /// <summary>Asks until each partition has its quorum, or nobody is left to ask.</summary>
-    /// <param name="share">The memory for the pages. It stops asking when that is too small.</param>
-    /// <param name="cancellation">Ends the wait.</param>
+    /// <summary>Sends requests until each partition has its quorum, or no owner is left to try.</summary>
+    /// <param name="share">The memory for the pages. The read stops when that is too small.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
     public async Task GatherAsync(RecordReservation? share, CancellationToken cancellation)
     {
         while (!Ask() && _asked.Count > 0 && !cancellation.IsCancellationRequested
@@ -57,7 +60,7 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
                 Take(ended, await ended.Answer.ConfigureAwait(false));
             }
 
-            // A share has room for the pages of two copies.
+            // A reservation covers the pages of two replicas.
             var (longest, all) = (Pages.Max(page => page.Bytes), Pages.Sum(page => page.Bytes));
             if (share?.TryCover(Math.Max(longest, all / 2)) == false)
             {
@@ -66,7 +69,9 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
         }
     }
 
-    /// <summary>Asks as many more holders as each partition needs. One that has moved meanwhile begins anew.</summary>
+    /// <summary>
+    /// Sends requests to as many more owners as each partition needs. A partition that has moved meanwhile starts over.
+    /// </summary>
     /// <returns>Whether all partitions have their quorums.</returns>
     private bool Ask()
     {
@@ -122,7 +127,9 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
 
     private sealed record Asked(string Node, List<(Progress Partition, int At)> Partitions, Task<CopyAnswer[]?> Answer);
 
-    /// <summary>The holders of a partition that were asked, that are expected to answer soon, and that have.</summary>
+    /// <summary>
+    /// The owners of a partition, as masks: those that were queried, are expected to respond soon, and have responded.
+    /// </summary>
     private sealed class Progress(int number, HolderSet holders)
     {
         public int Number => number;

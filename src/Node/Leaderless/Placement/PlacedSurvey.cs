@@ -4,15 +4,17 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>Counts and compares the copies of a placed table, for people.</summary>
+/// <summary>
+/// Counts and compares the replicas of a placed table, for the operators' commands in <see cref="CopySurvey"/>.
+/// </summary>
 internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
 {
-    /// <summary>So many pages are counted for one frame.</summary>
+    /// <summary>This many pages are counted per frame.</summary>
     private const int PagesAtOnce = 16;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>What a member has of a table; null when it does not answer.</summary>
+    /// <summary>The statistics of a member's rows of a table; null if it does not respond.</summary>
     public async Task<CopyState?> CountAsync(string node, Table table, CancellationToken stop)
     {
         var held = new CopyState(0, 0, 0, IsComplete: true);
@@ -52,8 +54,8 @@ internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
         return held with { Strays = strays.Rows + strays.Deleted };
     }
 
-    /// <summary>Has the first holder of each partition that answers compare it with the others that answer.</summary>
-    /// <returns>For each member that holds any, the sum over the partitions that it has compared.</returns>
+    /// <summary>Has the first responding owner of each partition compare it with the other responding owners.</summary>
+    /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
     public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
         var (layout, ticket) = (parts.Layouts.Of(table.Created), parts.Options.Machine.NextId());
@@ -77,7 +79,7 @@ internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
             .Select(node => (node.Key, node.Aggregate((sum, one) => sum.With(one))))];
     }
 
-    /// <summary>Those of some disks that answer, and so have this node's layout.</summary>
+    /// <summary>Sends this node's layout to some disks, and returns those that respond.</summary>
     public async Task<HashSet<Disk>> AnsweringAsync(Table table, IEnumerable<Disk> disks, CancellationToken stop)
     {
         CopyRequest[] fence = [parts.Layouts.Fence(table.Created)];
@@ -96,7 +98,7 @@ internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
             await Task.Delay(_pause, parts.Time, stop).ConfigureAwait(false);
             var answers = await server.AskAsync(disk.Node, left, stop, PeerChannel.CopyReads).ConfigureAwait(false);
 
-            // A job whose other holder has fallen silent would be tried for ever.
+            // Without this check, a job whose other owner has stopped responding would be retried forever.
             if (answers is null || (polls % 40 == 0
                 && (await AnsweringAsync(table, answering, stop).ConfigureAwait(false)).Count < answering.Count))
             {

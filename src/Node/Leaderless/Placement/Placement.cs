@@ -6,27 +6,34 @@ using RaftCluster.StateMachine.Storage.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What operators and definitions ask of placed tables. What changes the log runs on the leader.</summary>
+/// <summary>
+/// The entry point for operations on placed tables, whose partitions are each stored on n of the members. It reports
+/// and locates partitions, places a new table, sets zones and weights, accepts the loss of disks, and loads backups.
+/// Operations that change the Raft log must run on the leader.
+/// </summary>
 internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey survey, Quorums quorums)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long a new table waits for the answers of all members.</summary>
+    /// <summary>How long a new table waits for the responses of all members.</summary>
     private static readonly TimeSpan _forAll = TimeSpan.FromSeconds(2);
 
-    /// <summary>How many members have a weight, as far as they have answered.</summary>
+    /// <summary>How many members have a weight, as far as they have responded.</summary>
     public int Able => disks.Candidates(disks.Update(parts.Layouts.Settings)).Count(member => member.Weight > 0);
 
     /// <summary>The settings in the log.</summary>
     public PlacementSettings Settings => parts.Layouts.Settings;
 
-    /// <summary>Where a table is; null when it is dropped.</summary>
+    /// <summary>Reports a table's placement; null when it is dropped.</summary>
     public PlacementReport? Report(Table table) => parts.Layouts.Of(table.Created) is { } layout
         ? PlacementReport.Of(
             table, layout, Settings.WithDisksOf(layout.Partitions), parts.Gossip.Members, parts.Options.Epoch)
         : null;
 
-    /// <summary>The same, with the members that hold up its moves or a removal. It asks them if anything waits.</summary>
+    /// <summary>
+    /// Reports a table's placement, with the members that block its moves or a removal. It polls them if anything is
+    /// pending.
+    /// </summary>
     public async Task<PlacementReport?> ReportAsync(Table table, CancellationToken stop)
     {
         var report = Report(table);
@@ -35,7 +42,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             return report;
         }
 
-        // The leader's last responses are new enough, and nobody waits again for a member that is known to be silent.
+        // The leader's last responses are recent enough. Don't wait again for a member that is known to be silent.
         var refreshing = disks.RefreshAsync();
         if (disks.Obstacles() is [])
         {
@@ -52,7 +59,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     }
 
     /// <summary>
-    /// Counts the partitions of all tables: those that this node holds, that move, and that lack a holder.
+    /// Counts the partitions of all tables: those that this node owns, that are moving, and that lack an owner.
     /// </summary>
     public (int Held, int Moving, int Degraded) Count()
     {
@@ -73,10 +80,10 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             one => one.Holders.Any(disk => disk.Node == own.Node && disk.Id != own.Id && disk.Id != 0)) == true;
     }
 
-    /// <summary>The most holders that a partition of a table has or is about to have.</summary>
+    /// <summary>The greatest number of owners that a partition of a table has or is about to have.</summary>
     public int MostCopiesOf(Table table) => parts.Layouts.Of(table.Created)?.MostCopies ?? 0;
 
-    /// <summary>Where a row is; null when its table is dropped.</summary>
+    /// <summary>Finds a row's partition, owners and stand-ins; null when its table is dropped.</summary>
     public (int Partition, Layout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
     {
         var partition = Partitions.Of(table, key);
@@ -90,10 +97,10 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     }
 
     /// <summary>
-    /// Finds a holder that answers, to stamp a write of a row. Only a node that keeps the row can go on with one
-    /// origin.
+    /// Finds a responding owner to stamp a write of a row. Only a node that keeps the row can keep using one origin for
+    /// it.
     /// </summary>
-    /// <returns>Null when this node is a holder, or none answers.</returns>
+    /// <returns>Null when this node is an owner, or none responds.</returns>
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
         var partition = Partitions.Of(table, key);
@@ -114,14 +121,14 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     }
 
     /// <summary>
-    /// Asks the members for their disks, before <see cref="FirstLayout"/>. A silent one is not waited for long.
+    /// Polls the members for their disks, before <see cref="FirstLayout"/>. It waits only briefly for a silent one.
     /// </summary>
     public async Task MeetMembersAsync(TimeSpan longest, CancellationToken stop) =>
         await disks.RefreshAsync(isUrgent: true).WaitAsync(longest < _forAll ? longest : _forAll, parts.Time, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
-    /// Places a new table on the members that answer. If those are too few, it names silent ones too.
+    /// Places a new table on the members that respond. If those are too few, it uses silent ones too.
     /// </summary>
     /// <returns>Null when some partition would have no majority of known disks.</returns>
     public TableLayout? FirstLayout(int n, int partitions, string table)
@@ -138,7 +145,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             : null;
     }
 
-    /// <summary>Why a member can't have a weight; null when it can.</summary>
+    /// <summary>Why a member can't be given this weight; null if it can.</summary>
     public string? RefuseWeight(string node, int weight)
     {
         if (weight > 0 || parts.Tables.Placed.Count == 0 || Settings.CandidateOf(node).Weight == 0)
@@ -166,8 +173,7 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
             stop);
 
     /// <summary>
-    /// Stops new moves from beginning, or lets them. Resuming also ends the wait after a recovery,
-    /// and tries full disks again.
+    /// Pauses or resumes the start of new moves. Resuming also ends the wait after a recovery, and retries full disks.
     /// </summary>
     /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
     public Task<Proposal?> PauseAsync(bool isPaused, CancellationToken stop)
@@ -184,8 +190,8 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     }
 
     /// <summary>
-    /// Makes the holders that answer the only ones of each partition that has lost its majority. A partition without
-    /// any begins empty. The other holders are given up, and set their rows aside if they return.
+    /// For each partition that has lost its majority, makes the responding owners its only ones. A partition without
+    /// any starts empty on another member. The other owners are abandoned, and set their rows aside if they return.
     /// </summary>
     /// <returns>Whether that is committed.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
@@ -233,8 +239,10 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
         }
     }
 
-    /// <summary>Why the tables that wait for rows can't take those of a backup; null when they can.</summary>
-    /// <param name="rows">Some of its rows. Its first one is of table 0, and says when it was made.</param>
+    /// <summary>Why these rows are not from the backup that the tables wait for; null if they may be loaded.</summary>
+    /// <param name="rows">
+    /// Some of the backup's rows. Its first row has the table 0, and holds the backup's time.
+    /// </param>
     public string? RefuseBackup(IReadOnlyList<KeptRow> rows)
     {
         var awaited = parts.Tables.Placed.Select(table => parts.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
@@ -247,10 +255,10 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     }
 
     /// <summary>
-    /// Merges rows of a backup into the tables that wait for them, and leaves out those of others. A row without a key
+    /// Merges rows of a backup into the tables that wait for them, and skips those of other tables. A row without a key
     /// ends the wait of its table.
     /// </summary>
-    /// <returns>How many rows a majority of their holders has taken; null when one has not.</returns>
+    /// <returns>How many rows were stored by a majority of their owners; null if any was not.</returns>
     public async Task<int?> LoadAsync(IReadOnlyList<KeptRow> rows, CancellationToken stop)
     {
         var tables = parts.Tables.Placed.Where(table => parts.Layouts.Of(table.Created) is { IsLoading: true })

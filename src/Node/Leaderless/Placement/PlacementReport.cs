@@ -3,36 +3,40 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A member's part of a placed table.</summary>
+/// <summary>A member's share of a placed table.</summary>
 /// <param name="Member">Its disk, zone and weight.</param>
-/// <param name="Partitions">How many partitions it holds.</param>
-/// <param name="Incoming">How many it is being filled with.</param>
+/// <param name="Partitions">How many partitions it owns.</param>
+/// <param name="Incoming">How many it is fetching.</param>
 internal sealed record MemberShare(Candidate Member, int Partitions, int Incoming);
 
-/// <summary>Where a placed table is, and what is wrong with that.</summary>
+/// <summary>
+/// The placement of one table for operators: which members own how many partitions, what is moving, and what is wrong.
+/// </summary>
 /// <param name="Table">The table.</param>
 /// <param name="Layout">Its layout.</param>
-/// <param name="Members">The members' parts.</param>
-/// <param name="Waiting">How many partitions should move and have not begun to.</param>
-/// <param name="IsPaused">Whether no moves begin.</param>
+/// <param name="Members">The members' shares.</param>
+/// <param name="Waiting">How many partitions should move and have not started to.</param>
+/// <param name="IsPaused">Whether new moves are paused.</param>
 /// <param name="Warnings">What an operator should know, with the cause.</param>
 internal sealed record PlacementReport(
     Table Table, TableLayout Layout, IReadOnlyList<MemberShare> Members, int Waiting, bool IsPaused,
     IReadOnlyList<string> Warnings)
 {
-    /// <summary>How many partitions move.</summary>
+    /// <summary>How many partitions are moving.</summary>
     public int Moving => Layout.Partitions.Count(layout => layout.IsMoving);
 
-    /// <summary>How many partitions have a holder whose disk no member has.</summary>
+    /// <summary>How many partitions have an owner whose disk no member has.</summary>
     public int Degraded { get; init; }
 
-    /// <summary>The members that hold up moves or a removal.</summary>
+    /// <summary>The members that block moves or a removal.</summary>
     public IReadOnlyList<string> WaitsFor { get; init; } = [];
 
-    /// <summary>Whether nothing moves, and nothing is left to move.</summary>
+    /// <summary>Whether nothing is moving, and nothing is left to move.</summary>
     public bool IsSettled => Moving + Waiting == 0;
 
-    /// <summary>How many partitions have no majority among these members. One that moves needs two.</summary>
+    /// <summary>
+    /// How many partitions have no majority among the reachable members. A moving one needs a majority of both sets.
+    /// </summary>
     public int CountUnavailable(IReadOnlySet<string> heard)
     {
         return Layout.Partitions.Count(one => LacksMajority(one.Holders) || (one.IsMoving && LacksMajority(one.Next)));
@@ -41,7 +45,7 @@ internal sealed record PlacementReport(
             2 * holders.Count(disk => heard.Contains(disk.Node)) <= holders.Length;
     }
 
-    /// <summary>Makes one from the log alone.</summary>
+    /// <summary>Builds a report from the log's state alone.</summary>
     public static PlacementReport Of(
         Table table, TableLayout layout, PlacementSettings settings, ImmutableArray<string> nodes, int epoch)
     {

@@ -6,10 +6,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The Raft log, as far as placing rows needs it.</summary>
+/// <summary>The part of consensus that partition placement needs.</summary>
 internal interface IPlacementLog
 {
-    /// <summary>Whether this node leads.</summary>
+    /// <summary>Whether this node is the leader.</summary>
     bool Leads { get; }
 
     /// <summary>The cluster's state version.</summary>
@@ -19,7 +19,7 @@ internal interface IPlacementLog
     ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
 }
 
-/// <summary>The log of a node's agreement.</summary>
+/// <summary>Implements <see cref="IPlacementLog"/> with a node's consensus.</summary>
 internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 {
     /// <inheritdoc/>
@@ -38,15 +38,15 @@ internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 }
 
 /// <summary>
-/// The rows of <c>$placement</c>: each placed table's layout under its name, and the settings. The leader writes each
-/// on condition of the revision that it has read, so a leader that lags or is deposed changes nothing.
+/// Reads and writes the system table <c>$placement</c>, which has each placed table's layout under its name, and the
+/// settings. Each write is conditional on the revision that was read, so a lagging or deposed leader changes nothing.
 /// </summary>
 internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 {
     private const string Binary = "application/octet-stream";
     private static readonly byte[] _settingsKey = "$members"u8.ToArray();
 
-    /// <summary>Whether this node leads.</summary>
+    /// <summary>Whether this node is the leader.</summary>
     public bool Leads => log?.Leads == true;
 
     /// <summary>The cluster's state version.</summary>
@@ -84,7 +84,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         {
             if (!row.Key.Span.SequenceEqual(_settingsKey))
             {
-                // A row that is older than the table of its name was of a table that is dropped.
+                // A row that is older than the table of its name belonged to a dropped table.
                 var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? 0;
                 found.Add(new LayoutRow(
                     row.Key.ToArray(), row.Revision, created <= row.Revision ? created : 0, row.Value.ToArray()));
@@ -106,8 +106,8 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     public Task RemoveAsync(LayoutRow row, CancellationToken stop) =>
         ProposeAsync(row.Key, row.Revision, new Operation.Delete(SystemTables.Placement, row.Key), stop);
 
-    /// <summary>Changes the settings, and begins again when somebody else was faster.</summary>
-    /// <returns>What became of the proposal; null when nothing had to change.</returns>
+    /// <summary>Changes the settings, and retries if they were changed concurrently.</summary>
+    /// <returns>The outcome of the proposal; null when nothing had to change.</returns>
     public async Task<Proposal?> ChangeAsync(Func<PlacementSettings, PlacementSettings> change, CancellationToken stop)
     {
         while (true)
@@ -148,6 +148,6 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 /// <summary>The row of a layout.</summary>
 /// <param name="Key">The table's name.</param>
 /// <param name="Revision">The row's revision.</param>
-/// <param name="Table">The revision that made its table; 0 when that is dropped.</param>
+/// <param name="Table">The revision that created its table; 0 if that was dropped.</param>
 /// <param name="Value">The layout.</param>
 internal sealed record LayoutRow(byte[] Key, long Revision, long Table, byte[] Value);

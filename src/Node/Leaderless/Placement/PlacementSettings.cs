@@ -5,15 +5,18 @@ using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>What the log says of a member, for placing rows on it.</summary>
-/// <param name="Disk">The id of its copy; 0 while it has never told one.</param>
-/// <param name="Zone">Members of a zone may fail together. It is null until the member or an operator states
-/// it.</param>
-/// <param name="Weight">Its share of the partitions. It is null until the member or an operator states it.</param>
-/// <param name="IsLeaving">Whether its removal has taken its weight.</param>
+/// <summary>A member's placement settings, as stored in the log.</summary>
+/// <param name="Disk">The id of its replica; 0 until it has reported one.</param>
+/// <param name="Zone">
+/// Its failure domain: members of a zone may fail together. Null until the member or an operator specifies it.
+/// </param>
+/// <param name="Weight">
+/// Its relative share of the partitions. Null until the member or an operator specifies it.
+/// </param>
+/// <param name="IsLeaving">Whether its weight was set to 0 because it is being removed.</param>
 internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
 {
-    /// <summary>The weight of a member that states none.</summary>
+    /// <summary>The weight of a member that specifies none.</summary>
     public const int UsualWeight = 100;
 
     /// <summary>The greatest weight.</summary>
@@ -26,34 +29,39 @@ internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Wei
     public bool IsFull { get; init; }
 }
 
-/// <summary>What holds for all placed tables: the row <c>$members</c> of <c>$placement</c>.</summary>
-/// <param name="Members">The members that the leader has met, by name.</param>
+/// <summary>The settings that apply to all placed tables: the row <c>$members</c> of <c>$placement</c>.</summary>
+/// <param name="Members">The members that the leader knows, by name.</param>
 /// <param name="IsPaused">Whether an operator has paused the moves.</param>
 /// <param name="ResumedIn">The epoch in which an operator last resumed them.</param>
 internal sealed record PlacementSettings(
     ImmutableSortedDictionary<string, MemberPlace> Members, bool IsPaused = false, int ResumedIn = 0)
 {
-    /// <summary>Those of a cluster that has none.</summary>
+    /// <summary>The settings of a cluster that has stored none.</summary>
     public static PlacementSettings None { get; } =
         new(ImmutableSortedDictionary.Create<string, MemberPlace>(StringComparer.Ordinal));
 
     /// <summary>The revision of their row; 0 when there is none.</summary>
     public long Revision { get; init; }
 
-    /// <summary>What they say of a member.</summary>
+    /// <summary>A member's settings.</summary>
     public MemberPlace Of(string node) => Members.GetValueOrDefault(node) ?? new MemberPlace();
 
-    /// <summary>The same, with a change of a member.</summary>
+    /// <summary>Returns a copy with new settings for a member.</summary>
     public PlacementSettings With(string node, MemberPlace place) =>
         this with { Members = Members.SetItem(node, place) };
 
-    /// <summary>The same, with the disks that a new layout names before the leader has noted them here.</summary>
+    /// <summary>
+    /// Returns a copy with the disks that a new layout names, but the leader has not recorded here yet.
+    /// </summary>
     public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) => layouts
         .SelectMany(layout => layout.Holders).Distinct()
         .Where(disk => Of(disk.Node).Disk == 0)
         .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
 
-    /// <summary>Whether a layout is from before a recovery, and waits for the other disks to join.</summary>
+    /// <summary>
+    /// Whether a layout is from before a recovery, so that its moves wait until an operator resumes them, once the
+    /// other disks have joined.
+    /// </summary>
     public bool Holds(TableLayout layout, int epoch) => layout.Epoch < epoch && ResumedIn < epoch;
 
     /// <summary>A member as the planner sees it.</summary>

@@ -5,16 +5,17 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>A member that may hold partitions.</summary>
-/// <param name="Disk">Its present disk.</param>
+/// <summary>A member that may own partitions.</summary>
+/// <param name="Disk">Its current disk.</param>
 /// <param name="Zone">Its zone.</param>
-/// <param name="Weight">Its share; 0 holds nothing.</param>
-/// <param name="Takes">Whether it can take more now. One that can't keeps what it has.</param>
+/// <param name="Weight">Its relative share; with 0 it owns nothing.</param>
+/// <param name="Takes">Whether it can accept more partitions now. One that can't keeps what it has.</param>
 internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bool Takes = true);
 
 /// <summary>
-/// Decides where a table's partitions should be. It keeps the holders that fit, fills gaps with the least loaded
-/// members, and then evens the loads out. Zones come before weights. The same input always gives the same plan.
+/// Computes which members should own each partition of a table. It keeps the current owners that still fit, fills the
+/// gaps with the least loaded members, and then evens out the loads. Spreading over zones takes priority over weights.
+/// The same input always gives the same plan.
 /// </summary>
 internal sealed class Planner
 {
@@ -23,12 +24,14 @@ internal sealed class Planner
     private readonly List<List<int>> _holders = [];
     private readonly long _seed;
 
-    /// <summary>How many zones have <see cref="MostInZone"/> copies of a row when all others have their part.</summary>
+    /// <summary>
+    /// How many zones may have <see cref="MostInZone"/> replicas of a row, when all others have their share.
+    /// </summary>
     private readonly int _fullZones;
 
-    /// <summary>Makes a planner for one plan.</summary>
+    /// <summary>Creates a planner for one plan.</summary>
     /// <param name="members">The members.</param>
-    /// <param name="n">How many copies a row should have.</param>
+    /// <param name="n">How many replicas a row should have.</param>
     /// <param name="table">The table's name. Tables prefer different members, so that small ones spread too.</param>
     public Planner(IEnumerable<Candidate> members, int n, string table)
     {
@@ -45,29 +48,29 @@ internal sealed class Planner
         _fullZones = Copies - zones.Sum(size => Math.Min(MostInZone - 1, size));
     }
 
-    /// <summary>How many copies a row gets: fewer than asked for when too few members have a weight.</summary>
+    /// <summary>How many replicas a row gets: fewer than requested when too few members have a weight.</summary>
     public int Copies { get; }
 
-    /// <summary>The most copies of a row in one zone.</summary>
+    /// <summary>The maximum number of replicas of a row in one zone.</summary>
     public int MostInZone { get; } = 1;
 
     private bool IsSparse => _holders.Count * Copies < _able.Length;
 
-    /// <summary>The order in which a partition prefers members.</summary>
+    /// <summary>A hash that orders a partition's preference for members, as in rendezvous hashing.</summary>
     public static ulong Rank(long partition, string node) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node), partition);
 
-    /// <summary>Plans.</summary>
-    /// <param name="present">The holders of each partition so far.</param>
-    /// <returns>The holders of each; fewer than <see cref="Copies"/> where no member that takes fits.</returns>
+    /// <summary>Computes the plan.</summary>
+    /// <param name="present">The current owners of each partition.</param>
+    /// <returns>The owners of each partition; fewer than <see cref="Copies"/> where no accepting member fits.</returns>
     public ImmutableArray<Disk>[] Plan(IEnumerable<ImmutableArray<Disk>> present)
     {
         Keep(present);
         FillGaps();
         while (MoveOne())
         {
-            // A copy moves only if its receiver ends below where its giver was, or as high and ranks before it.
-            // So this can't swing.
+            // A replica moves only if its receiver ends up less loaded than its giver was, or equally loaded and ranked
+            // first. So the loop can't oscillate.
         }
 
         return [.. _holders.Select(holders => holders.Select(member => _able[member].Disk).ToImmutableArray())];
@@ -80,7 +83,7 @@ internal sealed class Planner
         {
             _holders.Add([]);
 
-            // When there are too many, those with the least so far stay.
+            // When there are too many owners, the least loaded stay.
             var known = disks.Select(disk => places.GetValueOrDefault(disk.Node, -1)).Where(member => member >= 0);
             foreach (var member in disks.Length > Copies ? [.. known.OrderBy(one => Load(one, 1))] : known.ToList())
             {
@@ -132,7 +135,10 @@ internal sealed class Planner
         return false;
     }
 
-    /// <summary>A member that joins gets its share of the tables that have too few copies for all members.</summary>
+    /// <summary>
+    /// Whether moving a replica improves the balance. In a table with fewer replicas than members, rank breaks ties, so
+    /// that a new member gets its share of such tables.
+    /// </summary>
     private bool IsBetter(int taker, int giver) => Load(taker, 1) < Load(giver)
         || (IsSparse && _held[taker].Count == 0 && Load(taker, 1) <= Load(giver) && RankOf(taker, 0) < RankOf(giver, 0));
 
@@ -148,7 +154,9 @@ internal sealed class Planner
         _held[member].Add(partition);
     }
 
-    /// <summary>Zones differ by one copy at most, unless a zone has too few members.</summary>
+    /// <summary>
+    /// Whether a member may own a partition: zones differ by at most one replica, unless a zone has too few members.
+    /// </summary>
     private bool Fits(int member, int partition, int without = -1)
     {
         if (_holders[partition].Contains(member))

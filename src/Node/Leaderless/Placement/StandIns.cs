@@ -3,13 +3,18 @@ using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Node.Leaderless;
 
-/// <summary>The members that take and show the rows of sloppy requests while holders are away.</summary>
+/// <summary>
+/// Implements sloppy quorums for placed tables. While owners of a partition are unreachable, other members (stand-ins)
+/// store its rows and serve them. <see cref="Strays"/> later delivers those rows to the owners.
+/// </summary>
 internal sealed class StandIns(CopyParts parts)
 {
-    /// <summary>After so long another stand-in is asked, or a request goes on with what it has.</summary>
+    /// <summary>After this long, another stand-in is tried, or the request continues with what it has.</summary>
     private static readonly TimeSpan _late = TimeSpan.FromMilliseconds(150);
 
-    /// <summary>A partition's stand-ins, in their order: the members with a weight that do not hold it.</summary>
+    /// <summary>
+    /// A partition's stand-ins, in order of preference: the members with a weight that do not own it.
+    /// </summary>
     public IEnumerable<string> Of(long partition, HolderSet holders)
     {
         var settings = parts.Layouts.Settings;
@@ -18,12 +23,16 @@ internal sealed class StandIns(CopyParts parts)
             .OrderBy(node => Planner.Rank(partition, node));
     }
 
-    /// <summary>Asks stand-ins and this node's copy for a row.</summary>
-    /// <param name="place">The row's place.</param>
-    /// <param name="holders">Its holders.</param>
-    /// <param name="canGoOn">Whether the request can do without a record, and so does not wait for slow nodes.</param>
-    /// <param name="cancellation">Ends the wait.</param>
-    /// <returns>The records of those that have one. A stand-in without the row knows nothing about it.</returns>
+    /// <summary>Reads a row from stand-ins and from this node's replica.</summary>
+    /// <param name="place">The row's storage key.</param>
+    /// <param name="holders">Its replica set.</param>
+    /// <param name="canGoOn">
+    /// Whether the request can continue without a record, and so does not wait for slow nodes.
+    /// </param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>
+    /// The records of those that have one. A stand-in without the row is no evidence that the row is absent.
+    /// </returns>
     public async Task<List<ReadOnlyMemory<byte>>> FindAsync(
         byte[] place, HolderSet holders, bool canGoOn, CancellationToken cancellation)
     {
@@ -48,12 +57,12 @@ internal sealed class StandIns(CopyParts parts)
         }
     }
 
-    /// <summary>Has stand-ins keep a row. This node's disk is the last resort.</summary>
+    /// <summary>Writes a row to stand-ins. This node's disk is the last resort.</summary>
     /// <param name="write">The row.</param>
-    /// <param name="holders">Its holders.</param>
-    /// <param name="wanted">How many stand-ins get it: one for each holder that is away.</param>
-    /// <param name="awaited">For how many the request waits.</param>
-    /// <param name="cancellation">Ends the wait, not the work.</param>
+    /// <param name="holders">Its replica set.</param>
+    /// <param name="wanted">How many stand-ins get it: one for each unreachable owner.</param>
+    /// <param name="awaited">How many of them the request waits for.</param>
+    /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     /// <returns>How many have it on their disks.</returns>
     public async Task<int> KeepAsync(
         CopyRequest write, HolderSet holders, int wanted, int awaited, CancellationToken cancellation)

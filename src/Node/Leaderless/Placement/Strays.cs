@@ -6,35 +6,38 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// Brings the rows of partitions that this node does not hold to all of their holders, and then removes them. Such a
-/// row is its own durable hint: this serves stand-ins, former holders, and coordinators that keep a row for a silent
-/// holder.
+/// Delivers hinted rows: rows on this node of partitions that it does not own. It sends them to all owners, and then
+/// removes them. Such a row is its own durable hint, so this serves stand-ins, former owners, and coordinators that
+/// keep a row for a silent owner.
 /// </summary>
 internal sealed class Strays(CopyParts parts)
 {
-    /// <summary>While a holder is away, the others get new strays after so long. Hints are usually faster.</summary>
+    /// <summary>
+    /// While an owner is unreachable, the others get new hinted rows at this interval. In-memory hints are usually
+    /// faster.
+    /// </summary>
     private static readonly TimeSpan _again = TimeSpan.FromSeconds(5);
 
-    /// <summary>For each partition that had no rows, the count of its writes then.</summary>
+    /// <summary>For each partition that was found empty, its write counter at that time.</summary>
     private readonly Dictionary<long, long> _empty = [];
     private readonly Dictionary<long, Attempt> _partial = [];
     private volatile int _partitions;
 
-    /// <summary>How many partitions had strays left after the last pass.</summary>
+    /// <summary>How many partitions still had hinted rows after the last pass.</summary>
     public int Left => _partitions;
 
     /// <summary>
-    /// Answers <see cref="CopyQuestion.Strays"/>: the last generation in which a copy had rows there.
+    /// Serves <see cref="CopyQuestion.Strays"/>: the last sweep generation in which a replica had rows of a partition.
     /// </summary>
     public static CopyAnswer Answer(LocalCopy copy, long partition) =>
         CopyAnswer.Tell(BitConverter.GetBytes(HasRows(copy, partition) ? long.MaxValue : copy.EmptiedIn(partition)));
 
     /// <summary>
-    /// Reads that answer: <see cref="long.MaxValue"/> when the copy has rows now, and -1 when it never had.
+    /// Reads that response: <see cref="long.MaxValue"/> if the replica has rows now, and -1 if it never had any.
     /// </summary>
     public static long GenerationOf(CopyAnswer answer) => BitConverter.ToInt64(answer.Record.Span);
 
-    /// <summary>Goes through all placed tables once. One pass runs at a time.</summary>
+    /// <summary>Makes one pass over all placed tables. Only one may run at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var (copy, left) = (parts.Own.Open(), 0);
@@ -86,7 +89,7 @@ internal sealed class Strays(CopyParts parts)
             || (last.Step, last.Reached) != (now.Step, now.Reached)
             || (last.Writes != now.Writes && parts.Time.GetElapsedTime(last.At) >= _again));
 
-    /// <summary>The holders that answer. A pass asks each node once.</summary>
+    /// <summary>The mask of the owners that respond. A pass probes each node once.</summary>
     private async Task<ulong> ReachAsync(
         HolderSet holders, Dictionary<string, Task<CopyAnswer?>> disks, CancellationToken stop)
     {
@@ -105,7 +108,7 @@ internal sealed class Strays(CopyParts parts)
         return reached;
     }
 
-    /// <returns>Whether those that were reached have all rows.</returns>
+    /// <returns>Whether the reached owners have all rows.</returns>
     private async Task<bool> DeliverAsync(
         LocalCopy copy, long partition, HolderSet holders, ulong reached, CancellationToken stop)
     {
@@ -148,7 +151,7 @@ internal sealed class Strays(CopyParts parts)
         var theirs = await parts.Peers.AskAllAsync(holders.Nodes[at], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
 
-        // These answers may be the first to say that the disk was given up.
+        // These responses may be the first to report that this disk was abandoned.
         if (theirs is null || !Array.TrueForAll(theirs, answer => holders.IsFrom(at, answer))
             || parts.GivenUp.BlocksAny || !losses.Equals(parts.Gossip.Facts.Losses))
         {
@@ -163,8 +166,8 @@ internal sealed class Strays(CopyParts parts)
     }
 
     /// <summary>
-    /// The layout and the note come first. After a crash this node must not pass for a holder, stamp with an origin
-    /// whose rows it has lost, or tell a sweep that it had no stray.
+    /// Removes delivered rows, after storing the layout and recording the removal. Otherwise, after a crash, this node
+    /// could act as an owner, stamp with an origin whose rows it has lost, or tell a sweep that it had no hinted rows.
     /// </summary>
     private async Task RemoveAsync(LocalCopy copy, long partition, long step, IReadOnlyList<KeptRow> rows)
     {

@@ -4,7 +4,8 @@ using System.Text;
 namespace RaftCluster.Node.Leaderless;
 
 /// <summary>
-/// The layouts of all partitions of a placed table. Only committed ones travel, and the newest counts.
+/// The layouts of all partitions of a placed table: which disks own each. Nodes exchange only committed ones, and the
+/// highest version wins.
 /// </summary>
 /// <param name="Version">The cluster's epoch in the upper bits, and a count that rises with each change.</param>
 /// <param name="Partitions">The layouts, by the partitions' numbers.</param>
@@ -16,10 +17,13 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     /// <summary>Whether a restore has left the table's rows out, and they are not loaded yet.</summary>
     public bool IsLoading => AwaitedBackup != 0;
 
-    /// <summary>When the backup was made that has those rows, in ticks (UTC); 0 when none is awaited.</summary>
+    /// <summary>When the backup with those rows was made, in ticks (UTC); 0 when none is awaited.</summary>
     public long AwaitedBackup { get; init; }
 
-    /// <summary>The most holders that a partition has or is about to have. It is not kept up by <c>with</c>.</summary>
+    /// <summary>
+    /// The greatest number of owners that a partition has or is about to have. A <c>with</c> expression does not update
+    /// it.
+    /// </summary>
     public int MostCopies { get; } = Partitions.Max(layout => Math.Max(layout.Holders.Length, layout.Next.Length));
 
     /// <summary>The epoch in which it was made.</summary>
@@ -33,7 +37,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
 
     /// <summary>
-    /// The version that follows. It is above all of earlier epochs, also those that a recovery has lost.
+    /// The next version. It is above all versions of earlier epochs, including those that a recovery has lost.
     /// </summary>
     public long NextVersion(int epoch) => Math.Max(Version + 1, FirstOf(epoch));
 
@@ -75,7 +79,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     }
 
     /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
-    /// <exception cref="InvalidDataException">It is no layout.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a valid layout.</exception>
     public static TableLayout Read(ReadOnlySpan<byte> bytes)
     {
         try

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Subscriptions.Webhooks;
 internal delegate Task<IPAddress[]> NameResolver(string name, CancellationToken cancellation);
 
 /// <summary>
-/// Says to which addresses a webhook's connection may go. The caller connects to exactly those: a second look-up of
-/// the name could give others.
+/// Decides to which IP addresses a webhook may connect. The caller must connect to exactly those, because a second DNS
+/// lookup could return others.
 /// </summary>
 /// <param name="allowed">What the node's option allows.</param>
 /// <param name="resolve">Finds the addresses of a name.</param>
@@ -18,7 +18,7 @@ internal sealed class AddressGuard(WebhookAllowList allowed, NameResolver resolv
     /// <returns>The addresses, or why there is none.</returns>
     public async Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(Uri url, CancellationToken cancellation)
     {
-        // Before the look-up: a question to the name servers is an outgoing message too.
+        // Check before the lookup, because a DNS query is an outgoing message too.
         if (allowed.Refuse(url) is { } refusal)
         {
             return ([], refusal);

@@ -15,8 +15,8 @@ internal sealed class CloudEventJson(string cluster)
         Encoding.UTF8.GetBytes($",\"source\":\"/raftcluster/{Uri.EscapeDataString(cluster)}\"");
 
     /// <summary>Writes an event.</summary>
-    /// <param name="output">Where to.</param>
-    /// <param name="json">The event as <c>take</c> shows it.</param>
+    /// <param name="output">The output.</param>
+    /// <param name="json">The event as <c>take</c> returns it.</param>
     public void Write(IBufferWriter<byte> output, ReadOnlySpan<byte> json)
     {
         var parts = EventParts.Read(json);

@@ -14,7 +14,9 @@ internal readonly record struct PushBody(string Id, string ContentType, ReadOnly
 /// <summary>Makes the bodies of one subscription's requests.</summary>
 /// <param name="format">The events' format.</param>
 /// <param name="cluster">The cluster's name.</param>
-/// <param name="inBatches">Whether a body is a list, also of one event: a receiver gets one shape only.</param>
+/// <param name="inBatches">
+/// Whether every body is a list, even of one event, so that a receiver gets only one shape.
+/// </param>
 internal sealed class PushBodies(EventFormat format, string cluster, bool inBatches)
 {
     private const int RoomForEnvelope = 384;

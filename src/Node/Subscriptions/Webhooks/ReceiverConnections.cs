@@ -2,7 +2,7 @@ using RaftCluster.Node.Budgets;
 
 namespace RaftCluster.Node.Subscriptions.Webhooks;
 
-/// <summary>A sender with its one socket, and what that takes of the node's budgets.</summary>
+/// <summary>A sender with its one socket, and their reservations in the node's budgets.</summary>
 internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Socket, Reservation? Memory) : IDisposable
 {
     /// <inheritdoc/>
@@ -15,12 +15,12 @@ internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Sock
 }
 
 /// <summary>
-/// The connections of one push. It waits in turn for its first socket. It gets further ones only while enough are left
-/// for the first ones of other pushes, so receivers that hang can't starve one that answers.
-/// One task rents them, and any returns them.
+/// The connection pool of one push. It queues for its first socket. It gets further ones only while enough are left for
+/// other pushes' first sockets, so receivers that hang can't starve one that responds. One task rents connections, and
+/// any task may return them.
 /// </summary>
 /// <param name="name">The subscription.</param>
-/// <param name="maximum">The most connections.</param>
+/// <param name="maximum">The maximum number of connections.</param>
 /// <param name="budgets">The node's budgets.</param>
 /// <param name="newSender">Makes a sender.</param>
 internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets budgets, Func<WebhookSender> newSender)
@@ -33,7 +33,7 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
     /// </summary>
     private const string MemoryOwner = "/connections";
 
-    /// <summary>How soon it looks again for sockets that other pushes have given back.</summary>
+    /// <summary>How often it checks for sockets that other pushes have released.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Subscriptions.Webhooks;
 internal sealed class WebhookPusher(
     NodeOptions options, NodeBudgets budgets, TimeProvider time, NameResolver? resolve = null) : IPusher
 {
-    /// <summary>After so long without events a push gives its sockets back.</summary>
+    /// <summary>After this long without events, a push closes its sockets.</summary>
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
 
     /// <inheritdoc/>
@@ -35,7 +35,7 @@ internal sealed class WebhookPusher(
             {
                 await WaitForEventsAsync(deliveries, connections, ended.Token);
 
-                // The socket comes first: the wait for one is no failed attempt, and holds no event's memory.
+                // Get the socket first, so that the wait for one is not a failed attempt and holds no event's memory.
                 var connection = await connections.RentAsync(ended.Token);
                 if (TryNext(deliveries, connections, connection) is { } delivery)
                 {
@@ -64,7 +64,8 @@ internal sealed class WebhookPusher(
             }
             catch
             {
-                // A request that breaks must not hold its keys unnoticed while the others go on.
+                // End the whole push. Otherwise a request that threw would block its keys unnoticed while the others
+                // continue.
                 await ended.CancelAsync();
                 throw;
             }
@@ -76,7 +77,7 @@ internal sealed class WebhookPusher(
         }
     }
 
-    /// <summary>Takes events for a connection. Without any, it gives the connection back.</summary>
+    /// <summary>Claims events for a connection. If there are none, it returns the connection to the pool.</summary>
     private static Delivery? TryNext(
         IDeliveries deliveries, ReceiverConnections connections, ReceiverConnection connection)
     {

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Subscriptions.Webhooks;
 
 /// <summary>
 /// Sends signed requests to receivers. It is the only place that connects to addresses that a subscription names. It
-/// follows no redirect, uses no proxy, shows no certificate, and reads nothing of an answer but its status and
+/// follows no redirect, uses no proxy, presents no certificate, and reads nothing of a response but its status and
 /// <c>Retry-After</c>. It has at most one socket, so it is for one request at a time.
 /// </summary>
 internal sealed class WebhookSender : IDisposable
@@ -37,7 +37,7 @@ internal sealed class WebhookSender : IDisposable
             ActivityHeadersPropagator = null,
             ConnectCallback = ConnectAsync,
             ConnectTimeout = TimeSpan.FromSeconds(30),
-            // Names are resolved anew, and certificates checked anew.
+            // Renew connections, so that names are resolved and certificates are checked again.
             PooledConnectionLifetime = TimeSpan.FromMinutes(2),
             MaxConnectionsPerServer = 1,
             MaxResponseDrainSize = 64 << 10,
@@ -77,13 +77,16 @@ internal sealed class WebhookSender : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        // The handler would go on connecting after the request has given up, with a socket that nobody counts.
+        // Otherwise the handler would keep connecting after the request was cancelled, with a socket that no budget
+        // counts.
         _closed.Cancel();
         _http.Dispose();
         _closed.Dispose();
     }
 
-    /// <summary>The exception's own message may quote what the other side sent.</summary>
+    /// <summary>
+    /// Describes a failure without the exception's message, which may quote what the other side sent.
+    /// </summary>
     private static string Explain(HttpRequestException failed) => failed.HttpRequestError switch
     {
         HttpRequestError.NameResolutionError => "the receiver's name can't be resolved",

@@ -27,7 +27,7 @@ internal static class WebhookSignature
 
         if (keys.Length > 1)
         {
-            // The verifiers for .NET never look at the last of several signatures, so that one is a repeat.
+            // The verifiers for .NET never check the last of several signatures, so append a duplicate.
             signatures.Add(signatures[0]);
         }
 

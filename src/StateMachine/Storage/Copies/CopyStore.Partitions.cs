@@ -12,23 +12,27 @@ public sealed partial class CopyStore
         Comparer<byte[]>.Create(static (one, other) => CompareKeys(other, one));
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
-    /// <param name="ranges">For each partition, the first place and the first that is beyond.</param>
-    /// <param name="most">The most records.</param>
-    /// <param name="mostBytes">It ends behind the record with which places and records have so many bytes.</param>
+    /// <param name="ranges">For each partition, the inclusive start and the exclusive end, as storage keys.</param>
+    /// <param name="most">The maximum number of records.</param>
+    /// <param name="mostBytes">
+    /// The read stops after the record that brings the total bytes of keys and records to this limit.
+    /// </param>
     /// <param name="descending">Whether to begin at the end.</param>
-    /// <param name="gaps">Saves seeks, and is told what this read finds out.</param>
+    /// <param name="gaps">The known empty ranges, which save seeks. This read adds those that it finds.</param>
     public IReadOnlyList<KeptRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges, int most, long mostBytes, bool descending, IKeyGaps gaps)
     {
         var read = new List<KeptRow>();
 
-        // Each partition stands at its next record, or at a bound of it that no seek has confirmed yet.
+        // A merge of the partitions. Each is queued by the key of its next record, or by a bound of that key which no
+        // seek has confirmed yet.
         var standing = new PriorityQueue<(int At, bool IsBound), byte[]>(descending ? _descending : _ascending);
         var left = ranges.ToArray();
         Enter();
         try
         {
-            // A walk holds a block of each file, with whole records. So one walk serves all partitions.
+            // An iterator holds one block of each file, with complete records, so all partitions share one iterator to
+            // save memory.
             using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], from: [0], to: [0]);
             var last = -1;
             for (var at = 0; at < left.Length; at++)

@@ -2,18 +2,16 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage.Copies;
 
-/// <content>The room that the store takes, needs and gives back.</content>
+/// <content>Measuring, limiting and reclaiming the store's disk space.</content>
 public sealed unsafe partial class CopyStore
 {
-    /// <summary>From so many removed keys on, a walk over them is worth a rewrite.</summary>
+    /// <summary>The number of deleted keys from which rewriting a file is cheaper than scanning over them.</summary>
     public const int DenseRemovals = 2000;
 
     /// <summary>What RocksDB's "raw key size" counts for each entry beside its key.</summary>
     private const int KeySuffix = 8;
 
-    /// <summary>
-    /// How many bytes it needs beside the reserve, to write out what is in memory and to rewrite files.
-    /// </summary>
+    /// <summary>The disk space that it needs beyond the reserve, for flushes and for rewriting files.</summary>
     public long WorkingRoom =>
         Use(() => InMemory() is var memory ? Math.Min(_space.Files + memory, SpaceReturn.MostAtOnce) + memory : 0);
 
@@ -22,7 +20,7 @@ public sealed unsafe partial class CopyStore
     /// </summary>
     public long RawBytes => Use(() => Files() is var files ? files.KeyBytes + files.ValueBytes + InMemory() : 0);
 
-    /// <summary>Says how many bytes rewrites in the background may take.</summary>
+    /// <summary>Sets the disk space that background rewrites may use.</summary>
     public void Limit(long room) => Use(() =>
     {
         _space.Set(room);
@@ -30,18 +28,19 @@ public sealed unsafe partial class CopyStore
     });
 
     /// <summary>
-    /// Whether the disk has room for <see cref="Flush"/>, which ends the store when it meets a full disk.
+    /// Whether there is enough free space for <see cref="Flush"/>. A flush that hits a full disk is fatal to the store.
     /// </summary>
     /// <param name="free">How many bytes the disk has left.</param>
     public bool CanFlush(long free) => Use(() => free > InMemory());
 
     /// <summary>
-    /// Rewrites the files without what was replaced or removed, if that is worth it. It reads all rows to find out.
+    /// Reclaims the space of replaced and removed records by rewriting the files, if the gain is large enough. It scans
+    /// all rows to find that out.
     /// </summary>
-    /// <param name="free">How many bytes the disk has left, now.</param>
-    /// <param name="isLow">Whether a small gain is worth it.</param>
+    /// <param name="free">Returns the current free disk space.</param>
+    /// <param name="isLow">Whether the disk is low, so that even a small gain is worth the rewrite.</param>
     /// <param name="stop">Cancelled before the store is closed: it ends this rewrite, and all later ones.</param>
-    /// <returns>False when there is too little room for it now.</returns>
+    /// <returns>False if there is too little free space for the rewrite.</returns>
     public bool GiveBack(Func<long> free, bool isLow, CancellationToken stop) => Use(() =>
     {
         var files = Files();
@@ -85,17 +84,18 @@ public sealed unsafe partial class CopyStore
         using var ending = stop.Register(() => RocksApi.rocksdb_disable_manual_compaction(_rocks.Handle));
         _ = _space.GiveBack(() =>
         {
-            // With room to spare, other rewrites go on between its steps, or writes would stall behind a long one.
+            // Unless the disk is low, allow other rewrites between the steps. Otherwise writes would stall behind a
+            // long rewrite.
             _rocks.Rewrite(_rocks.Families[Rows], isExclusive: isLow);
             return true;
         });
     }
 
-    /// <summary>Removes the files that hold nothing but rows of a dropped table. That needs no room.</summary>
+    /// <summary>Deletes the files that contain only rows of a dropped table. This needs no free space.</summary>
     private void DeleteFiles(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         nint error = 0;
-        // RocksDB includes the end, which is no place: keys are not empty.
+        // RocksDB includes the end key. No row has that storage key, because row keys are never empty.
         fixed (byte* first = from, last = to)
         {
             RocksApi.rocksdb_delete_file_in_range_cf(

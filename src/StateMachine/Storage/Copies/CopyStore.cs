@@ -5,9 +5,9 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage.Copies;
 
 /// <summary>
-/// A node's copies of the rows of leaderless tables, in a folder of their own. RocksDB has no log here: after a crash the store
-/// stands at the end of some entry, at least at <see cref="Persisted"/>, and the copies' log has the rest. For any thread, but
-/// <see cref="Apply"/>, which is for one.
+/// This node's replica of the rows of tables without a leader, in a RocksDB database of its own. RocksDB's write-ahead
+/// log is off: after a crash the store is at the end of some entry, no earlier than <see cref="Persisted"/>, and the
+/// replica's own log has the rest. Thread-safe, except that only one thread may call <see cref="Apply"/>.
 /// </summary>
 public sealed unsafe partial class CopyStore : IDisposable
 {
@@ -52,9 +52,9 @@ public sealed unsafe partial class CopyStore : IDisposable
     /// <summary>The last entry that is safe in the store's own files: the log must keep every later one.</summary>
     public long Persisted => ReadApplied(_persisted);
 
-    /// <summary>Opens the store in a folder, or makes one there.</summary>
-    /// <param name="folder">The folder, made when it is missing.</param>
-    /// <param name="options">Its share of the machine.</param>
+    /// <summary>Opens the store in a folder, or creates it.</summary>
+    /// <param name="folder">The folder, which is created if it is missing.</param>
+    /// <param name="options">The resources that it may use.</param>
     /// <exception cref="StorageException">The folder can't be used, is damaged, or a newer version of this code wrote it.</exception>
     public static CopyStore Open(string folder, RowStoreOptions options)
     {
@@ -112,13 +112,13 @@ public sealed unsafe partial class CopyStore : IDisposable
     }
 
     /// <summary>The record of a row; null when nothing is known of it.</summary>
-    /// <param name="place">What <see cref="CopyKey"/> made.</param>
+    /// <param name="place">The row's storage key, from <see cref="CopyKey"/>.</param>
     public byte[]? Find(ReadOnlySpan<byte> place) => Get(Rows, place, _latest);
 
     /// <summary>
     /// The length of a row's record, found without taking memory for it; 0 when nothing is known of the row.
     /// </summary>
-    /// <param name="place">What <see cref="CopyKey"/> made.</param>
+    /// <param name="place">The row's storage key, from <see cref="CopyKey"/>.</param>
     public int LengthOf(ReadOnlySpan<byte> place)
     {
         Enter();
@@ -133,7 +133,7 @@ public sealed unsafe partial class CopyStore : IDisposable
         }
     }
 
-    /// <summary>About how many bytes <see cref="Read"/> would return, found without taking memory for them.</summary>
+    /// <summary>Estimates the bytes that <see cref="Read"/> would return, without allocating them.</summary>
     /// <inheritdoc cref="Read"/>
     public long LengthOf(
         ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, int most, long mostBytes, bool descending = false)
@@ -157,14 +157,14 @@ public sealed unsafe partial class CopyStore : IDisposable
         return bytes;
     }
 
-    /// <summary>A fact about the copy itself; null when it was not noted.</summary>
+    /// <summary>Reads a metadata value of the replica; null if it was never written.</summary>
     public byte[]? FindNote(ReadOnlySpan<byte> name) => Get(Meta, name, _latest);
 
-    /// <summary>Reads records in the order of their places.</summary>
-    /// <param name="from">The first place.</param>
-    /// <param name="to">The first place that is beyond; empty for no bound.</param>
-    /// <param name="most">The most records.</param>
-    /// <param name="mostBytes">About how many bytes at most; the first record comes in any case.</param>
+    /// <summary>Reads records in the order of their storage keys.</summary>
+    /// <param name="from">The inclusive start.</param>
+    /// <param name="to">The exclusive end; empty for no bound.</param>
+    /// <param name="most">The maximum number of records.</param>
+    /// <param name="mostBytes">The approximate maximum of bytes. The first record is always returned.</param>
     /// <param name="descending">Whether to begin at the end.</param>
     public IReadOnlyList<KeptRow> Read(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, int most, long mostBytes, bool descending = false)
     {
@@ -188,7 +188,7 @@ public sealed unsafe partial class CopyStore : IDisposable
         return read;
     }
 
-    /// <summary>Brings everything applied to the store's own files.</summary>
+    /// <summary>Flushes everything applied to the store's files.</summary>
     public void Flush()
     {
         Enter();
@@ -251,7 +251,7 @@ public sealed unsafe partial class CopyStore : IDisposable
         using var tuning = new DatabaseTuning(options, OpenMode.OrMake);
         var (space, rows) = (new SpaceLimit(folder), tuning.For(Family.Rows));
         space.Join(tuning.Store);
-        // A list walks over removed keys, so RocksDB rewrites a file that has many of them close together.
+        // A scan must skip deleted keys, so have RocksDB rewrite a file that has many of them close together.
         RocksApi.rocksdb_options_add_compact_on_deletion_collector_factory(rows, 2 * DenseRemovals, DenseRemovals);
         try
         {
@@ -344,7 +344,7 @@ public sealed unsafe partial class CopyStore : IDisposable
     }
 }
 
-/// <summary>What a copy keeps of one row.</summary>
-/// <param name="Place">Where: see <see cref="CopyKey"/>.</param>
-/// <param name="Record">What: see <see cref="CopyRecord"/>.</param>
+/// <summary>One row as a replica stores it.</summary>
+/// <param name="Place">The storage key: see <see cref="CopyKey"/>.</param>
+/// <param name="Record">The encoded record: see <see cref="CopyRecord"/>.</param>
 public readonly record struct KeptRow(byte[] Place, byte[] Record);

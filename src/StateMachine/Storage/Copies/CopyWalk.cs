@@ -3,12 +3,14 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage.Copies;
 
-/// <summary>Walks the records of a copy between two places. For one thread, while the store is held open.</summary>
+/// <summary>
+/// Iterates over a replica's records between two storage keys. Not thread-safe; the store must stay open meanwhile.
+/// </summary>
 internal sealed unsafe class CopyWalk : IDisposable
 {
     /// <summary>
-    /// A walk holds a block of each file, and a block may be a record of 10 MiB. So walks take turns where memory is
-    /// short, except a long one in the background, which would hold up the others.
+    /// An iterator holds one block of each file, and a block can be a record of 10 MiB. So if memory is short, this
+    /// lock allows one iterator at a time. A long background scan is exempt, because it would block the others.
     /// </summary>
     private static readonly Lock? _turns = NativeHeap.IsShort ? new() : null;
 
@@ -29,7 +31,7 @@ internal sealed unsafe class CopyWalk : IDisposable
         _turn?.Enter();
     }
 
-    /// <summary>The place it stands at; valid until it moves.</summary>
+    /// <summary>The current storage key; valid until the next move.</summary>
     public ReadOnlySpan<byte> Key
     {
         get
@@ -40,7 +42,7 @@ internal sealed unsafe class CopyWalk : IDisposable
         }
     }
 
-    /// <summary>The record it stands at; valid until it moves.</summary>
+    /// <summary>The current record; valid until the next move.</summary>
     public ReadOnlySpan<byte> Value
     {
         get
@@ -52,8 +54,8 @@ internal sealed unsafe class CopyWalk : IDisposable
     }
 
     /// <summary>
-    /// Gives it other places to walk between, in the same view of the store. <see cref="Begin"/> must follow. Only a
-    /// walk that was made with an end can get another one.
+    /// Changes the bounds, keeping the same view of the store. Call <see cref="Begin"/> afterwards. The end can be
+    /// changed only if the iterator was created with one.
     /// </summary>
     public void Bound(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {

@@ -1,13 +1,16 @@
 namespace RaftCluster.StateMachine.Storage.Copies;
 
 /// <summary>
-/// Knows ranges of places without records. A seek reads whole records, so with long ones it is worth saving.
+/// A cache of key ranges that are known to have no records. It saves seeks, which are expensive with long records
+/// because they read whole records.
 /// </summary>
 public interface IKeyGaps
 {
-    /// <summary>The rest of a range beyond a known gap in which its walk begins; null without such a gap.</summary>
+    /// <summary>
+    /// If a scan of the range would start in a known gap, returns the rest of the range after that gap; otherwise null.
+    /// </summary>
     (byte[] From, byte[] To)? Narrow(byte[] first, byte[] beyond, bool descending);
 
-    /// <summary>Notes that a range of one partition has no record.</summary>
+    /// <summary>Records that a range of one partition is empty.</summary>
     void Add(byte[] first, byte[] beyond);
 }

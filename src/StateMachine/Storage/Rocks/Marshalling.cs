@@ -1,4 +1,4 @@
 using System.Runtime.CompilerServices;
 
-// Calls of native functions are compiled ahead with the rest only in an assembly that says that nothing is to be converted for them.
+// Native calls are compiled ahead of time only in an assembly that disables runtime marshalling.
 [assembly: DisableRuntimeMarshalling]

@@ -11,27 +11,27 @@ internal static partial class NativeHeap
 
     private const long LittleMemory = 2L << 30;
 
-    /// <summary>Whether the process has so little memory that saving it comes before speed.</summary>
+    /// <summary>Whether the process has so little memory that saving it matters more than speed.</summary>
     public static bool IsShort => MemoryPlan.OfProcess.Heap <= LittleMemory;
 
     /// <summary>
-    /// Has long blocks go back to the system when they are freed, where memory is short. By default glibc keeps them
-    /// for each thread, which is a little faster and takes hundreds of MiB with large rows.
+    /// If memory is short, makes large blocks return to the system when they are freed. By default glibc keeps them for
+    /// each thread, which is a little faster but takes hundreds of MiB with large rows.
     /// </summary>
     public static void Tune() => WhereShort(static () => SetOption(MapThreshold, 256 << 10));
 
     /// <summary>
-    /// Gives free pages back to the system, where memory is short. Each of glibc's arenas would keep as many as the
-    /// blocks of the cache have once taken there.
+    /// If memory is short, returns free pages to the system. Otherwise each glibc arena would keep as many as the block
+    /// cache once used there.
     /// </summary>
     public static void Trim() => WhereShort(static () => TrimArenas(0));
 
-    /// <summary>The bytes of the process that the system can't drop; 0 where it does not tell.</summary>
+    /// <summary>The resident bytes of the process that are not backed by files; 0 if unknown.</summary>
     public static long ReadResident()
     {
         try
         {
-            // In pages: all, resident, and those of them that files back.
+            // The fields, in pages: total, resident, and resident that are backed by files.
             var pages = OperatingSystem.IsLinux() ? File.ReadAllText("/proc/self/statm").Split(' ') : [];
             return pages is [_, var all, var files, ..] ? (Pages(all) - Pages(files)) * Environment.SystemPageSize : 0;
         }

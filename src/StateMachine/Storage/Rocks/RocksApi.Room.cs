@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <content>The calls by which stores measure their files, and give room back.</content>
+/// <content>The functions that measure a store's files and reclaim disk space.</content>
 internal static unsafe partial class RocksApi
 {
     [LibraryImport(Library)]

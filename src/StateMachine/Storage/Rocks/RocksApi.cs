@@ -3,12 +3,12 @@ using System.Runtime.InteropServices;
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
 /// <summary>
-/// The functions of RocksDB that the store uses, by the names and in the terms of its C header,
-/// https://github.com/facebook/rocksdb/blob/main/include/rocksdb/c.h. Where one takes an error, that must be 0 before.
+/// The RocksDB functions that the store uses, with the names of its C header,
+/// https://github.com/facebook/rocksdb/blob/main/include/rocksdb/c.h. An error argument must be 0 before the call.
 /// </summary>
 /// <remarks>
-/// Of the package's own binding only the native library is used: at the start of a process it makes code for each of more than a
-/// thousand functions, which took a third of a node's start.
+/// Only the package's native library is used. Its managed binding generates code for more than a thousand functions at
+/// startup, which would take a third of a node's start time.
 /// </remarks>
 internal static unsafe partial class RocksApi
 {
@@ -40,7 +40,7 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_cancel_all_background_work(nint database, byte wait);
 
-    // What a store is opened with.
+    // Database options.
 
     [LibraryImport(Library)]
     public static partial nint rocksdb_options_create();
@@ -93,7 +93,7 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_sst_file_manager(nint options, nint manager);
 
-    // What a family is opened with.
+    // Column family options.
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_write_buffer_size(nint options, nuint value);
@@ -172,7 +172,7 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_cache_destroy(nint cache);
 
-    // Room on the disk.
+    // Disk space.
 
     [LibraryImport(Library)]
     public static partial nint rocksdb_create_default_env();
@@ -325,7 +325,7 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_verify_checksum(nint database, nint* error);
 
-    // Walking.
+    // Iterators.
 
     [LibraryImport(Library)]
     public static partial nint rocksdb_create_iterator_cf(nint database, nint options, nint family);
@@ -363,7 +363,7 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_iter_get_error(nint iterator, nint* error);
 
-    // What it says of itself.
+    // Properties.
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     public static partial nint rocksdb_property_value(nint database, string property);

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <summary>RocksDB refused something, or could not do it; the message is its own.</summary>
+/// <summary>An error from RocksDB, with RocksDB's message.</summary>
 internal sealed class RocksException : Exception
 {
     private RocksException(string message)
@@ -10,7 +10,7 @@ internal sealed class RocksException : Exception
     {
     }
 
-    /// <summary>Throws what a call gave as its error; nothing when that is 0.</summary>
+    /// <summary>Throws the error that a native call returned, unless it is 0.</summary>
     public static void ThrowOn(nint error)
     {
         if (error != 0)

@@ -2,10 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <summary>A folder that RocksDB has open, with handles of the families in it.</summary>
+/// <summary>The native handles of an open RocksDB database and its column families.</summary>
 internal sealed unsafe class RocksFolder : IDisposable
 {
-    /// <summary>The family that RocksDB makes by itself, and wants to be opened.</summary>
+    /// <summary>The family that RocksDB always creates, and that must always be opened.</summary>
     public const string DefaultFamily = "default";
 
     // RocksDB's kForceOptimized: the lowest level's files are rewritten too, each once. Without it they stay as they
@@ -30,9 +30,9 @@ internal sealed unsafe class RocksFolder : IDisposable
 
     /// <summary>Opens a folder.</summary>
     /// <param name="folder">Its path.</param>
-    /// <param name="options">What it is opened with; still the caller's.</param>
-    /// <param name="names">Its families. A folder is opened for writing only with all that it has.</param>
-    /// <param name="familyOptions">What each is opened with; still the caller's.</param>
+    /// <param name="options">The database options, which the caller still owns.</param>
+    /// <param name="names">The families. To open a folder for writing, all of its families must be named.</param>
+    /// <param name="familyOptions">The options of each family, which the caller still owns.</param>
     /// <param name="readOnly">Whether nothing may be written.</param>
     /// <exception cref="RocksException">It can't be opened.</exception>
     public static RocksFolder Open(string folder, nint options, IReadOnlyList<string> names, nint[] familyOptions, bool readOnly)
@@ -88,8 +88,8 @@ internal sealed unsafe class RocksFolder : IDisposable
         }
     }
 
-    /// <summary>What RocksDB says of itself, or of one family.</summary>
-    /// <param name="property">One that it knows.</param>
+    /// <summary>Reads a RocksDB property of the database, or of one family.</summary>
+    /// <param name="property">The name of a property that RocksDB knows.</param>
     /// <param name="family">The family's handle; 0 for all together.</param>
     public string Property(string property, nint family = 0)
     {
@@ -107,7 +107,7 @@ internal sealed unsafe class RocksFolder : IDisposable
         }
     }
 
-    /// <summary>The same as a number.</summary>
+    /// <summary>Reads a numeric RocksDB property.</summary>
     public ulong Number(string property, nint family = 0)
     {
         ulong number;
@@ -124,7 +124,8 @@ internal sealed unsafe class RocksFolder : IDisposable
         var (nameText, valueText) = (Marshal.StringToCoTaskMemUTF8(name), Marshal.StringToCoTaskMemUTF8(value));
         foreach (var family in _families)
         {
-            // A full disk refuses RocksDB's note of its options, which nobody reads. The option holds all the same.
+            // Ignore errors. On a full disk RocksDB can't write its options file, which is never read, but the option
+            // still takes effect.
             nint error = 0;
             RocksApi.rocksdb_set_options_cf(Handle, family, 1, &nameText, &valueText, &error);
             RocksApi.rocksdb_free(error);
@@ -154,9 +155,9 @@ internal sealed unsafe class RocksFolder : IDisposable
     /// <summary>Rewrites the files of a family, and waits for that.</summary>
     /// <param name="family">The family's handle.</param>
     /// <param name="isExclusive">Whether no other rewrite runs meanwhile.</param>
-    /// <param name="first">The first key whose files are meant; empty for no bound.</param>
+    /// <param name="first">The first key of the range to rewrite; empty for no bound.</param>
     /// <param name="last">The last one; empty for no bound.</param>
-    /// <param name="sparesLowest">Whether files of the lowest level stay that nothing newer overlaps.</param>
+    /// <param name="sparesLowest">Whether to skip files of the lowest level that no newer file overlaps.</param>
     public void Rewrite(
         nint family, bool isExclusive, ReadOnlySpan<byte> first = default, ReadOnlySpan<byte> last = default,
         bool sparesLowest = false)

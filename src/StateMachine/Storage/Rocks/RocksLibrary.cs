@@ -13,13 +13,15 @@ internal static class RocksLibrary
         return true;
     });
 
-    /// <summary>To be called before anything of <see cref="RocksApi"/>.</summary>
+    /// <summary>Must be called before any function of <see cref="RocksApi"/>.</summary>
     public static void MakeKnown() => _ = _known.Value;
 
     /// <summary>Loads it now, if it is there. The first use reports a library that is missing.</summary>
     public static void Load() => _ = Resolve(RocksApi.Library, typeof(RocksApi).Assembly, path: null);
 
-    /// <returns>0 when there is none: the runtime then looks by itself, and says where it looked.</returns>
+    /// <returns>
+    /// 0 if it is not found. The runtime then searches by itself, and reports the paths that it tried.
+    /// </returns>
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
         name == RocksApi.Library
             && (NativeLibrary.TryLoad(name, assembly, path, out var library) || NativeLibrary.TryLoad(name + "-musl", assembly, path, out library))

@@ -1,14 +1,14 @@
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <summary>Changes that are written all at once. For one thread.</summary>
+/// <summary>A RocksDB write batch: changes that are written atomically. Not thread-safe.</summary>
 internal sealed unsafe class WriteBatch : IDisposable
 {
     private nint _handle;
 
-    /// <summary>Makes an empty one.</summary>
+    /// <summary>Creates an empty batch.</summary>
     public WriteBatch() => _handle = RocksApi.rocksdb_writebatch_create();
 
-    /// <summary>Makes one from the <see cref="Bytes"/> of another.</summary>
+    /// <summary>Creates a batch from the <see cref="Bytes"/> of another.</summary>
     public WriteBatch(ReadOnlySpan<byte> bytes)
     {
         fixed (byte* start = bytes)
@@ -39,7 +39,7 @@ internal sealed unsafe class WriteBatch : IDisposable
         }
     }
 
-    /// <summary>Adds a key, or gives it another value, in the family of a handle.</summary>
+    /// <summary>Inserts or replaces a key in a column family.</summary>
     public void Put(nint family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         fixed (byte* keyStart = key, valueStart = value)
@@ -48,7 +48,7 @@ internal sealed unsafe class WriteBatch : IDisposable
         }
     }
 
-    /// <summary>Removes a key from the family of a handle.</summary>
+    /// <summary>Deletes a key from a column family.</summary>
     public void Delete(nint family, ReadOnlySpan<byte> key)
     {
         fixed (byte* keyStart = key)
@@ -57,7 +57,7 @@ internal sealed unsafe class WriteBatch : IDisposable
         }
     }
 
-    /// <summary>Removes all keys from one on that are before another, from the family of a handle.</summary>
+    /// <summary>Deletes a range of keys from a column family. The end is exclusive.</summary>
     public void DeleteRange(nint family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         fixed (byte* fromStart = from, toStart = to)
@@ -66,7 +66,7 @@ internal sealed unsafe class WriteBatch : IDisposable
         }
     }
 
-    /// <summary>Forgets them, and keeps the memory they took.</summary>
+    /// <summary>Empties the batch, and keeps its memory for reuse.</summary>
     public void Clear() => RocksApi.rocksdb_writebatch_clear(Handle);
 
     public void Dispose()

@@ -4,16 +4,16 @@ using Columns = System.Collections.Immutable.ImmutableSortedDictionary<string, R
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// A merged row as one write left it. Writes that did not know of each other keep their branches until a later write
-/// joins them. So a delete or an expiry takes away what only its own branch had.
+/// The state in which one write left a merged row. Concurrent writes each keep their branch until a later write joins
+/// them. So a delete or an expiry removes only what its own branch had.
 /// </summary>
-/// <param name="Stamp">The write.</param>
-/// <param name="Head">What it says beside the columns.</param>
-/// <param name="Seen">The writes that it was built on. What they put there and the columns lack was removed.</param>
+/// <param name="Stamp">The write's stamp.</param>
+/// <param name="Head">The write's metadata, such as its expiry.</param>
+/// <param name="Seen">The writes that it was built on. Whatever they added and the columns lack was removed.</param>
 /// <param name="Columns">The columns.</param>
 internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen, Columns Columns)
 {
-    /// <summary>The columns that some branches show together.</summary>
+    /// <summary>The columns that result from joining some branches.</summary>
     public static Columns Join(ImmutableArray<Branch> branches)
     {
         if (branches is [var only])
@@ -41,7 +41,9 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
         return joined.ToImmutable();
     }
 
-    /// <summary>Of two forms of one write, which a moved expiry leaves, all take the same.</summary>
+    /// <summary>
+    /// Picks one of two forms of the same write, which a change of the expiry leaves. All replicas pick the same.
+    /// </summary>
     public Branch Or(Branch other)
     {
         if (ReferenceEquals(this, other))
@@ -57,8 +59,8 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
     }
 
     /// <summary>
-    /// A column has several forms if it came again under another rule while a writer still had the old one. The form
-    /// with the latest write that the others had not seen counts.
+    /// A column has several forms if it was re-added with another rule while a writer still had the old one. The form
+    /// with the latest write that the others had not seen wins.
     /// </summary>
     private static MergedColumn? ChooseForm(List<(Seen Seen, MergedColumn? Column)> all)
     {
@@ -77,7 +79,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, Seen Seen,
             other => !other.Seen.Has(value.Stamp) || (other.Column as MergedColumn.Latest)?.Stamp == value.Stamp))
         .MaxBy(static value => value.Stamp);
 
-    /// <summary>The writes of items that no branch has removed.</summary>
+    /// <summary>The writes of the items that no branch has removed.</summary>
     private static MergedColumn.Many JoinItems(bool isMap, List<(Seen Seen, MergedColumn? Column)> all)
     {
         var having = all

@@ -1,6 +1,6 @@
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>What a table's definition says of a merged column.</summary>
+/// <summary>The part of a column's definition that merging needs.</summary>
 /// <param name="Rule">How it is merged.</param>
-/// <param name="Earlier">What rows show that are older than the column, as JSON; empty for null.</param>
+/// <param name="Earlier">The JSON value that rows from before the column was added show in it; empty for null.</param>
 public readonly record struct ColumnForm(ColumnRule Rule, ReadOnlyMemory<byte> Earlier = default);

@@ -4,19 +4,22 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>A writer's change of one column, from the value that it saw. An empty value stands for none.</summary>
-/// <param name="From">What the writer saw.</param>
-/// <param name="To">What it made of that.</param>
+/// <summary>
+/// The three-way merge of one column: it applies a writer's change from one value to another to the current value, by
+/// the column's rule. An empty value means none.
+/// </summary>
+/// <param name="From">The value that the writer saw.</param>
+/// <param name="To">The value that it wrote.</param>
 /// <param name="Wins">Whether it also replaces a value that it has not seen.</param>
 internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyMemory<byte> To, bool Wins)
 {
-    /// <summary>Whether two values of a column are one. The elements of a set have no order.</summary>
+    /// <summary>Whether two values of a column are equal. The elements of a set have no order.</summary>
     public static bool AreSame(ColumnRule rule, ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other) =>
         JsonMembers.AreSame(one, other)
         || (rule == ColumnRule.Set && one.Span is [(byte)'[', ..] && other.Span is [(byte)'[', ..]
             && ElementsOf(one).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(ElementsOf(other).Keys));
 
-    /// <summary>Merges the change into the value that is there.</summary>
+    /// <summary>Merges the change into the current value.</summary>
     /// <returns>False for a conflict, and for a sum that would have too many digits.</returns>
     public bool TryApply(ColumnRule rule, ReadOnlyMemory<byte> current, out ReadOnlyMemory<byte> merged)
     {

@@ -2,23 +2,25 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>What becomes of a column that several wrote who did not know of each other.</summary>
+/// <summary>How concurrent writes of one column are merged.</summary>
 public enum ColumnRule : byte
 {
     /// <summary>The latest value wins.</summary>
     Newest = 0,
 
-    /// <summary>It is a number, to which each adds its part.</summary>
+    /// <summary>A number to which each writer adds its part: a counter.</summary>
     Sum = 1,
 
-    /// <summary>It is an array without order: an element stays unless somebody who had seen it removed it.</summary>
+    /// <summary>An unordered array. An element stays unless a writer that had seen it removed it.</summary>
     Set = 2,
 
-    /// <summary>It is an object: a member stays unless somebody who had seen it removed it, and its latest value wins.</summary>
+    /// <summary>
+    /// An object. A member stays unless a writer that had seen it removed it, and its latest value wins.
+    /// </summary>
     Map = 3,
 }
 
-/// <summary>What the rules are called.</summary>
+/// <summary>The names of the column rules, and the values that they apply to.</summary>
 public static class ColumnRules
 {
     /// <summary>The names, in the order of the rules.</summary>
@@ -27,7 +29,7 @@ public static class ColumnRules
     /// <summary>A rule's name.</summary>
     public static string Name(this ColumnRule rule) => Names[(int)rule];
 
-    /// <summary>The rule for a value: one of another type is merged as a whole.</summary>
+    /// <summary>The rule that applies to a value. One of another type is merged as a single value.</summary>
     internal static ColumnRule For(this ColumnRule rule, JsonElement value) => (rule, value.ValueKind) switch
     {
         (ColumnRule.Sum, JsonValueKind.Number) or (ColumnRule.Set, JsonValueKind.Array)
@@ -35,7 +37,7 @@ public static class ColumnRules
         _ => ColumnRule.Newest,
     };
 
-    /// <summary>Whether a value, as JSON, is of the type that the rule's columns have.</summary>
+    /// <summary>Whether a JSON value has the type that the rule needs.</summary>
     internal static bool Takes(this ColumnRule rule, ReadOnlySpan<byte> json) => rule switch
     {
         ColumnRule.Sum => json is [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..],

@@ -2,10 +2,16 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>The writes that put something there and that nobody has undone. It is there as long as one is left.</summary>
+/// <summary>
+/// Merges sets of dots, as in an observed-remove set. A dot is the stamp of a write that added something and was not
+/// undone. The thing exists as long as one dot is left.
+/// </summary>
 internal static class Dots
 {
-    /// <summary>Brings together what two participants have: a write stays that only one of them has if the other had not seen it.</summary>
+    /// <summary>
+    /// Merges the dots of two replicas. A dot that only one has stays if the other has not seen it; otherwise the other
+    /// has removed it.
+    /// </summary>
     public static ImmutableArray<Stamp> Merge(ImmutableArray<Stamp> mine, Seen seen, ImmutableArray<Stamp> theirs, Seen seenThere)
     {
         if (mine.SequenceEqual(theirs))

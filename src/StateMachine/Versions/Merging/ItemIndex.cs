@@ -5,10 +5,10 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>An element of a set, or a member of a map.</summary>
 /// <param name="Text">The element, or the member's name, as JSON.</param>
-/// <param name="Writes">The writes that put it there, each with the member's value.</param>
+/// <param name="Writes">The writes that added it, each with the member's value.</param>
 internal sealed record Item(string Text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> Writes);
 
-/// <summary>The items of a set or a map by their <see cref="JsonIdentity"/>, while they are changed.</summary>
+/// <summary>A mutable view of the items of a set or a map column, keyed by their <see cref="JsonIdentity"/>.</summary>
 internal sealed class ItemIndex
 {
     private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none =
@@ -17,7 +17,7 @@ internal sealed class ItemIndex
     private readonly Dictionary<string, Item> _items = new(StringComparer.Ordinal);
     private readonly bool _isMap;
 
-    /// <summary>Takes the items of a column.</summary>
+    /// <summary>Copies the items of a column.</summary>
     public ItemIndex(MergedColumn.Many column)
     {
         _isMap = column.IsMap;
@@ -45,7 +45,7 @@ internal sealed class ItemIndex
     /// <summary>An item; null when it is not there.</summary>
     public Item? Find(string identity) => _items.GetValueOrDefault(identity);
 
-    /// <summary>Adds a write beside the item's others. Of several spellings all keep the same one.</summary>
+    /// <summary>Adds a write to the item's others. Of several spellings, all replicas keep the same one.</summary>
     public void Add(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> says)
     {
         var known = Find(identity) ?? new Item(text, _none);
@@ -57,7 +57,7 @@ internal sealed class ItemIndex
     public void Set(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> says) =>
         _items[identity] = new Item(Find(identity)?.Text ?? text, _none.SetItem(stamp, says));
 
-    /// <summary>Removes the writes of an item that somebody has seen; all of them for null.</summary>
+    /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
     public void Remove(string identity, Seen? seen = null)
     {
         if (_items.Remove(identity, out var item) && seen is not null

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// One text for all spellings of a JSON value. Libraries write numbers, escapes and the order of members in their own
-/// ways, and a value that a client only read and wrote back is no change.
+/// A canonical text for a JSON value, which is the same for all its spellings. Libraries differ in how they write
+/// numbers and escapes, and order members. A value that a client only read and wrote back must not count as a change.
 /// </summary>
 internal static class JsonIdentity
 {
@@ -19,7 +19,7 @@ internal static class JsonIdentity
     /// <summary>A value's bytes as they were written.</summary>
     public static ReadOnlySpan<byte> BytesOf(JsonElement value) => JsonMarshal.GetRawUtf8Value(value);
 
-    /// <summary>Whether two texts are one value.</summary>
+    /// <summary>Whether two texts are the same value.</summary>
     public static bool AreSame(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other) =>
         one.Span.SequenceEqual(other.Span) || Of(one) == Of(other);
 
@@ -35,7 +35,7 @@ internal static class JsonIdentity
     /// <inheritdoc cref="Of(JsonElement)"/>
     public static string Of(ReadOnlyMemory<byte> json)
     {
-        // Another site's values are applied too, and nothing that is applied may fail.
+        // Values from other sites get here too, and applying an entry must never fail.
         using var value = UserJson.TryParse(json);
         return value is null ? Encoding.UTF8.GetString(json.Span) : Of(value.RootElement);
     }

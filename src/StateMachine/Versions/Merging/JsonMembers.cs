@@ -4,14 +4,14 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>The members of a JSON object in their order, each value with the bytes that it was written in.</summary>
+/// <summary>A mutable JSON object that keeps the order of its members, and the original bytes of each value.</summary>
 internal sealed class JsonMembers
 {
     private readonly OrderedDictionary<string, ReadOnlyMemory<byte>> _members = new(StringComparer.Ordinal);
 
     public IEnumerable<string> Names => _members.Keys;
 
-    /// <summary>A member's value; empty stands for a member that is not there.</summary>
+    /// <summary>A member's value; empty for a missing member.</summary>
     public ReadOnlyMemory<byte> this[string name]
     {
         get => _members.GetValueOrDefault(name);
@@ -25,7 +25,7 @@ internal sealed class JsonMembers
         }
     }
 
-    /// <summary>Reads an object; no bytes are an empty one.</summary>
+    /// <summary>Reads an object. Empty input is an empty object.</summary>
     /// <returns>Null for anything else.</returns>
     public static JsonMembers? Read(ReadOnlyMemory<byte> json)
     {
@@ -49,7 +49,7 @@ internal sealed class JsonMembers
         return members;
     }
 
-    /// <summary>Whether two values are one, or both are missing.</summary>
+    /// <summary>Whether two values are equal, or both are missing.</summary>
     public static bool AreSame(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other) =>
         one.IsEmpty || other.IsEmpty ? one.IsEmpty == other.IsEmpty : JsonIdentity.AreSame(one, other);
 

@@ -4,7 +4,10 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>What is kept of a column, so that writes of several come together. All values are JSON as the row has it.</summary>
+/// <summary>
+/// The CRDT state of one column of a merged row: a last-writer-wins register, a counter, or an observed-remove set or
+/// map. All values are JSON, as the row has them.
+/// </summary>
 internal abstract record MergedColumn
 {
     private MergedColumn()
@@ -14,12 +17,12 @@ internal abstract record MergedColumn
     /// <summary>The column's value; null when the row has none in it.</summary>
     public abstract ReadOnlyMemory<byte>? Value { get; }
 
-    /// <summary>Tells the forms apart. Where nothing else decides between two, all take the higher.</summary>
+    /// <summary>Distinguishes the forms. If nothing else decides between two, all replicas take the higher.</summary>
     internal abstract int Rank { get; }
 
     /// <summary>
-    /// What a row shows in a column: its value, or what the table shows where the row has none that fits; null for
-    /// nothing.
+    /// The value that reads return for a column: the stored one, or the table's value for older rows if none fits the
+    /// rule; null for none.
     /// </summary>
     public static ReadOnlyMemory<byte>? Shown(
         IReadOnlyDictionary<string, MergedColumn> columns, IReadOnlyDictionary<string, ColumnForm> forms, string name)
@@ -33,20 +36,20 @@ internal abstract record MergedColumn
         return form.Earlier.IsEmpty ? "null"u8.ToArray() : form.Earlier;
     }
 
-    /// <summary>Brings together what two participants have.</summary>
-    /// <param name="one">What the first has; null when nothing was written there.</param>
-    /// <param name="seen">What was seen there.</param>
-    /// <param name="other">What the second has; null when nothing was written there.</param>
-    /// <param name="seenThere">What was seen there.</param>
+    /// <summary>Merges the column's state from two replicas.</summary>
+    /// <param name="one">The first state; null if that replica has not written the column.</param>
+    /// <param name="seen">The first replica's version vector.</param>
+    /// <param name="other">The second state; null if that replica has not written the column.</param>
+    /// <param name="seenThere">The second replica's version vector.</param>
     public static MergedColumn Merge(MergedColumn? one, Seen seen, MergedColumn? other, Seen seenThere) =>
         one is null || other?.Rank > one.Rank ? other!.Merge(null, seenThere, seen)
         : one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
 
     private protected abstract MergedColumn Merge(MergedColumn? other, Seen mine, Seen theirs);
 
-    /// <summary>The latest value counts.</summary>
+    /// <summary>A register in which the latest value wins.</summary>
     /// <param name="Stamp">When it was written.</param>
-    /// <param name="Json">The value; null when the column was taken away.</param>
+    /// <param name="Json">The value; null if the column was removed.</param>
     public sealed record Latest(Stamp Stamp, ReadOnlyMemory<byte>? Json) : MergedColumn
     {
         public override ReadOnlyMemory<byte>? Value => Json;
@@ -60,18 +63,22 @@ internal abstract record MergedColumn
             : (Json ?? default).Span.SequenceCompareTo((other.Json ?? default).Span);
     }
 
-    /// <summary>Each origin has a part of the sum.</summary>
-    /// <param name="Parts">By origin: the number of its last write of it, and the part.</param>
+    /// <summary>A counter in which each origin has its own part of the sum.</summary>
+    /// <param name="Parts">For each origin: the number of its last write, and its part.</param>
     public sealed record Sum(ImmutableSortedDictionary<ulong, (long Number, string Part)> Parts) : MergedColumn
     {
-        /// <summary>Parts may be longer than their sum. No number of writes fills the further digits.</summary>
+        /// <summary>
+        /// Parts may have more digits than their sum. No realistic number of writes fills the extra digits.
+        /// </summary>
         private const int MostWholeOfPart = DecimalText.MaximumDigits + 30;
 
         public override ReadOnlyMemory<byte>? Value => this.Show();
 
         internal override int Rank => 1;
 
-        /// <summary>The sum with another part, so that it comes to a value.</summary>
+        /// <summary>
+        /// Returns a copy in which the writer's part is adjusted so that the total is <paramref name="value"/>.
+        /// </summary>
         public Sum Write(ReadOnlySpan<byte> value, in Stamp stamp)
         {
             var part = Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0";
@@ -98,7 +105,10 @@ internal abstract record MergedColumn
         public byte[] Total() => Parts.Values.Aggregate(
             "0"u8.ToArray(), static (sum, part) => Add(sum, Encoding.ASCII.GetBytes(part.Part)));
 
-        /// <summary>What has too many digits even for a part adds nothing: nothing that is applied may fail.</summary>
+        /// <summary>
+        /// Adds two numbers. One with too many digits even for a part adds nothing, because applying an entry must
+        /// never fail.
+        /// </summary>
         public static byte[] Add(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
             DecimalText.TryParse(one, out var left) && DecimalText.TryParse(other, out var right)
             && left.TryAdd(right, out var sum, MostWholeOfPart)
@@ -109,9 +119,11 @@ internal abstract record MergedColumn
             number[0] == '-' ? number[1..].ToArray() : [(byte)'-', .. number];
     }
 
-    /// <summary>Elements or members, each of which stays while a write of it is left.</summary>
-    /// <param name="IsMap">Whether they have names.</param>
-    /// <param name="Items">By the element's JSON, or by the member's name as JSON: its writes, and what each said.</param>
+    /// <summary>A set or a map. Each element or member stays as long as one of its writes is left.</summary>
+    /// <param name="IsMap">Whether it is a map.</param>
+    /// <param name="Items">
+    /// Keyed by the element's JSON, or by the member's name as JSON: its writes, each with its value.
+    /// </param>
     public sealed record Many(bool IsMap, ImmutableSortedDictionary<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>> Items) : MergedColumn
     {
         public override ReadOnlyMemory<byte>? Value
@@ -134,9 +146,9 @@ internal abstract record MergedColumn
 
         internal override int Rank => IsMap ? 3 : 2;
 
-        /// <summary>The column with exactly these items: what is there already is left as it is.</summary>
-        /// <param name="items">The items: each element's JSON, or each member's name, and what it says.</param>
-        /// <param name="wasThere">Whether the row was there, so that its items can stay.</param>
+        /// <summary>Returns a copy with exactly these items. Unchanged items keep their writes.</summary>
+        /// <param name="items">Each element's JSON, or each member's name and value.</param>
+        /// <param name="wasThere">Whether the row existed, so that its items can stay.</param>
         /// <param name="stamp">The write.</param>
         public Many Write(IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items, bool wasThere, in Stamp stamp)
         {

@@ -6,10 +6,14 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>One write of a merged row, while it is made. What it does not change stays as others wrote it.</summary>
+/// <summary>
+/// Builds one write of a <see cref="MergedRow"/>. The caller applies a put, or any number of patches and steps, and
+/// then calls <see cref="End"/>. Whatever the write does not change keeps the stamps of its earlier writers, so
+/// concurrent changes of other columns or items survive.
+/// </summary>
 public sealed class MergedEdit
 {
-    /// <summary>The time of what no writer chose, such as a default: any write wins over it.</summary>
+    /// <summary>The time of values that no writer chose, such as a default. Any write wins over it.</summary>
     private const long BeforeWrites = 1;
 
     private readonly MergedRow _row;
@@ -20,10 +24,10 @@ public sealed class MergedEdit
     private readonly Stamp _stamp;
     private Seen _seen;
 
-    /// <summary>Begins a write.</summary>
-    /// <param name="row">The row so far, without what has expired.</param>
-    /// <param name="stamp">When, and by whom; later than all that the row has seen.</param>
-    /// <param name="forms">The columns of its table; none for rows of any members.</param>
+    /// <summary>Starts a write.</summary>
+    /// <param name="row">The current row, without what has expired.</param>
+    /// <param name="stamp">The write's stamp, later than all that the row has seen.</param>
+    /// <param name="forms">The columns of its table; none for a table without a schema.</param>
     public MergedEdit(MergedRow row, in Stamp stamp, IReadOnlyDictionary<string, ColumnForm> forms)
     {
         (_row, _write, _forms) = (row, stamp, forms);
@@ -42,17 +46,18 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// Whether a sum is set to the value that is stated. Otherwise the difference to its value here is added.
+    /// Whether a put sets a sum to the given value. Otherwise it adds the difference from the current value.
     /// </summary>
     public bool AssignsSums { get; init; }
 
     /// <summary>Whether <see cref="Add"/> has given a sum more digits than a row shows.</summary>
     public bool HasOverflowed { get; private set; }
 
-    /// <summary>Writes the whole row.</summary>
+    /// <summary>Writes the complete row.</summary>
     /// <param name="json">The row, a JSON object.</param>
-    /// <param name="read">What its writer was shown, if that <see cref="ReadContext.Fits"/>; null for the row as it is
-    /// here.</param>
+    /// <param name="read">
+    /// What the client has read, if that <see cref="ReadContext.Fits"/>; null to compare with the current row.
+    /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
         read = _row.IsThere && read is { IsWhole: true } ? read : null;
@@ -75,7 +80,9 @@ public sealed class MergedEdit
         }
     }
 
-    /// <summary>Makes a missing row of its defaults. They count once, however many writers make the row.</summary>
+    /// <summary>
+    /// Creates a missing row from its defaults. They count once, however many writers create the row.
+    /// </summary>
     /// <param name="json">The row, a JSON object.</param>
     public void Begin(ReadOnlyMemory<byte> json)
     {
@@ -129,7 +136,7 @@ public sealed class MergedEdit
     }
 
     /// <summary>Adds to a sum.</summary>
-    /// <returns>The sum with it.</returns>
+    /// <returns>The new sum.</returns>
     public ReadOnlyMemory<byte> Add(string column, ReadOnlySpan<byte> amount)
     {
         var sum = SumOf(column).Plus(amount, _stamp);
@@ -138,7 +145,7 @@ public sealed class MergedEdit
         return sum.Show();
     }
 
-    /// <summary>Adds an element to a set. It stays if somebody who has not seen this write removes it.</summary>
+    /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
         Open(column).Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _stamp, default);
 
@@ -146,9 +153,9 @@ public sealed class MergedEdit
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
         Open(column).Remove(JsonIdentity.Of(element));
 
-    /// <summary>Ends the write.</summary>
-    /// <param name="head">What to keep beside the columns.</param>
-    /// <param name="mayBranch">Whether all who read the row know branches.</param>
+    /// <summary>Finishes the write, and returns the new row.</summary>
+    /// <param name="head">The metadata to store with the columns.</param>
+    /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow End(ReadOnlyMemory<byte> head, bool mayBranch)
     {
         foreach (var (name, items) in _opened)
@@ -167,7 +174,7 @@ public sealed class MergedEdit
             _columns[name] = ((MergedColumn.Sum)column).WithoutScale();
         }
 
-        // Without branches a column that is only left out would come back with the next merge.
+        // Without branches, a column that is merely left out would return with the next merge.
         foreach (var (name, column) in _row.Columns.Where(column => !_columns.ContainsKey(column.Key)))
         {
             _columns[name] = column switch
@@ -183,7 +190,7 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// The write that put there what rows show which are older than a column. It is the same for all writers.
+    /// The stamp of the value that rows from before a column was added show in it. It is the same for all writers.
     /// </summary>
     private static Stamp SeedOf(string column) =>
         Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
@@ -205,8 +212,8 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// The id under which an origin writes. A stamp says that all earlier ones of its id were built on. If the origin's
-    /// last write is gone while another's outlived it, that is not so, and the origin takes its next id.
+    /// The id under which an origin writes. A stamp promises that it builds on all earlier writes of its id. That is
+    /// untrue if the origin's last write was removed while another's survived, so the origin then uses its next id.
     /// </summary>
     private ulong WriterOf(ulong origin)
     {
@@ -219,7 +226,7 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// A row that is made anew removes all of the old one, also from an update that outlives the delete.
+    /// A recreated row cancels all values of the old one, also for an update that survives the delete.
     /// </summary>
     private void TakeBackRemoved()
     {
@@ -238,7 +245,8 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// It goes through all columns, also those that the write leaves alone: of two forms that meet, one is lost.
+    /// Converts the columns that were re-added with another rule. It covers all columns, even those that the write
+    /// leaves alone, because one of two different forms is lost in a merge.
     /// </summary>
     private void TakeOverReturned()
     {
@@ -262,7 +270,7 @@ public sealed class MergedEdit
 
     private ReadOnlyMemory<byte>? Shown(string name) => MergedColumn.Shown(_columns, _forms, name);
 
-    /// <summary>What the row shows in a column that it lacks; empty for nothing.</summary>
+    /// <summary>The value that the row shows in a column that it lacks; empty for none.</summary>
     private ReadOnlyMemory<byte> EarlierOf(string name) =>
         _row.IsThere ? _forms.GetValueOrDefault(name).Earlier : default;
 
@@ -293,7 +301,7 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// Gives a column a value. One that <paramref name="isMeant"/> counts as written, even if it is there already.
+    /// Sets a column. With <paramref name="isMeant"/>, the value counts as written even if it is unchanged.
     /// </summary>
     private void Set(string name, JsonElement value, ReadContext? read, bool isMeant)
     {
@@ -345,7 +353,7 @@ public sealed class MergedEdit
             }
         }
 
-        // The reader of a row that was older than the column has seen its default.
+        // A client that read a row from before the column was added has seen its default.
         var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
         foreach (var identity in items.All.Keys.Where(identity => !stated.Contains(identity)).ToList())
         {

@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>Counts the parts of a merged row, for each of which a merge needs memory.</summary>
+/// <summary>
+/// Counts the items of a merged row, each of which needs memory during a merge, so that writes can be limited.
+/// </summary>
 public static class MergedItems
 {
     /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
@@ -24,7 +26,7 @@ public static class MergedItems
         return Count(forms, row.RootElement);
     }
 
-    /// <summary>Says that a write passes the limit.</summary>
+    /// <summary>The error text for a write that exceeds the limit.</summary>
     public static string Excess(long maximum) =>
         $"gives the row more than {maximum} columns, elements and members, which is the most with this node's memory: "
         + "spread them over more rows, or give the nodes of all sites more memory";

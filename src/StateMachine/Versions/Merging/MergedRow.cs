@@ -7,13 +7,14 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// A row whose columns are merged. Merging is the same in any order, in any grouping and any number of times, as long as an origin writes only
-/// to rows of which it has kept all that it wrote before.
+/// The immutable CRDT state of a row whose columns are merged, in a table with <c>"conflicts":"merge"</c>. Merging is
+/// commutative, associative and idempotent, as long as an origin (a writer's id) only writes to rows of which it has
+/// kept all its earlier writes.
 /// </summary>
 /// <remarks>
-/// A row is there while one write is left that nobody who removed the row had seen: an update beats a delete. Each such
-/// write has a <see cref="Branch"/>, and the row shows them joined. The older form, which all nodes and sites of
-/// version 0.2.0 read, has one set of columns for all its writes, and keeps them when it is removed.
+/// A row exists while it has a write that no delete had seen, so an update beats a concurrent delete. Each such write
+/// has a <see cref="Branch"/>, and the row's columns are their join. The older form, which all nodes and sites of
+/// version 0.2.0 read, has one set of columns for all its writes, and keeps them when it is deleted.
 /// </remarks>
 public sealed class MergedRow
 {
@@ -26,26 +27,26 @@ public sealed class MergedRow
         Seen seen, ImmutableArray<Stamp> writes, Stamp last, ReadOnlyMemory<byte> head, ImmutableSortedDictionary<string, MergedColumn> columns) =>
         (Seen, Writes, Last, Head, Columns) = (seen, writes, last, head, columns);
 
-    /// <summary>A row of which nothing is known.</summary>
+    /// <summary>A row without any write.</summary>
     public static MergedRow None { get; } =
         new(Seen.Nothing, [], default, default, ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal));
 
-    /// <summary>What was seen of the row's writes.</summary>
+    /// <summary>The version vector of the row's writes.</summary>
     public Seen Seen { get; }
 
     /// <summary>The latest write.</summary>
     public Stamp Last { get; }
 
-    /// <summary>What the latest write says beside the columns; only whoever keeps the row knows the form.</summary>
+    /// <summary>The latest write's metadata, whose format only the row's store knows.</summary>
     public ReadOnlyMemory<byte> Head { get; }
 
-    /// <summary>The writes by which the row is there.</summary>
+    /// <summary>The writes that keep the row alive.</summary>
     internal ImmutableArray<Stamp> Writes { get; }
 
     /// <summary>The columns, by name.</summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Columns { get; }
 
-    /// <summary>Whether the row is there.</summary>
+    /// <summary>Whether the row exists.</summary>
     public bool IsThere => !Writes.IsEmpty;
 
     /// <summary>How many elements and members its sets and maps have together.</summary>
@@ -58,13 +59,13 @@ public sealed class MergedRow
     internal ImmutableArray<Branch> Branches =>
         IsBranched ? _branches : [.. Writes.Select(write => new Branch(write, Head, Seen, Columns))];
 
-    /// <summary>What the writes by which the row is there were built on.</summary>
+    /// <summary>The version vector that the row's live writes were built on.</summary>
     internal Seen SeenByWrites => Branches.Aggregate(Seen.Nothing, static (seen, branch) => seen.With(branch.Seen));
 
-    /// <summary>All parts of sums that were ever seen: a row that is made anew takes them back.</summary>
+    /// <summary>All parts of sums that were ever seen, which a recreated row must cancel.</summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Sums => _sums ?? JoinSums(None.Columns, Columns);
 
-    /// <summary>The row as the others keep it: one version.</summary>
+    /// <summary>The row as a single version, the form that the other conflict rules use.</summary>
     internal RowVersion Version => IsThere ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()]) : new RowVersion(Last, IsDelete: true, default);
 
     /// <summary>Makes one with branches.</summary>
@@ -81,10 +82,14 @@ public sealed class MergedRow
     }
 
     /// <summary>Removes the row.</summary>
-    /// <param name="stamp">When, and by whom; later than <see cref="Last"/>.</param>
-    /// <param name="seen">What its writer was shown: other writes keep the row. Null for the row as it is here.</param>
-    /// <param name="head">What the form without branches keeps for an update that outlives this.</param>
-    /// <param name="mayBranch">Whether all who read the row know branches.</param>
+    /// <param name="stamp">The delete's stamp, later than <see cref="Last"/>.</param>
+    /// <param name="seen">
+    /// The version vector that the client has read; other writes keep the row alive. Null to delete all current writes.
+    /// </param>
+    /// <param name="head">
+    /// The head that the form without branches keeps for an update that survives this delete.
+    /// </param>
+    /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow Remove(in Stamp stamp, Seen? seen, ReadOnlyMemory<byte> head, bool mayBranch)
     {
         var left = Branches.RemoveAll(branch => seen?.Has(branch.Stamp) != false);
@@ -96,8 +101,8 @@ public sealed class MergedRow
         return left.IsEmpty ? new MergedRow(Seen.With(stamp), [], stamp, head, Columns) : this;
     }
 
-    /// <summary>The same row, with other heads. It has branches then.</summary>
-    /// <param name="headOf">The new head for a write and its head so far; null to take that write away.</param>
+    /// <summary>Returns a copy with other heads, in the form with branches.</summary>
+    /// <param name="headOf">Maps a write and its head to the new head; null removes that write.</param>
     public MergedRow WithHeads(Func<Stamp, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> headOf) => Of(
         Seen,
         Last,
@@ -106,12 +111,12 @@ public sealed class MergedRow
         Sums);
 
     /// <summary>
-    /// A write of the whole row as version 0.2.0 made it. Log entries of that version, and rows that are older than
-    /// their sharing, must come to the same bytes everywhere. All other writes are a <see cref="MergedEdit"/>.
+    /// Writes the complete row as version 0.2.0 did. Log entries of that version, and rows from before their sharing,
+    /// must produce the same bytes everywhere. All other writes use <see cref="MergedEdit"/>.
     /// </summary>
-    /// <param name="stamp">When, and by whom; later than <see cref="Last"/>.</param>
+    /// <param name="stamp">The write's stamp, later than <see cref="Last"/>.</param>
     /// <param name="json">The row, a JSON object; null to remove it.</param>
-    /// <param name="head">What to keep beside it.</param>
+    /// <param name="head">The metadata to store with it.</param>
     /// <param name="rules">The columns whose rule is not <see cref="ColumnRule.Newest"/>; null for none.</param>
     public MergedRow Write(in Stamp stamp, ReadOnlyMemory<byte>? json, ReadOnlyMemory<byte> head = default, IReadOnlyDictionary<string, ColumnRule>? rules = null)
     {
@@ -147,7 +152,7 @@ public sealed class MergedRow
         return new MergedRow(seen, [stamp], stamp, head, columns);
     }
 
-    /// <summary>Brings together what two participants know.</summary>
+    /// <summary>Merges the states of two replicas.</summary>
     public MergedRow Merge(MergedRow other)
     {
         if (IsBranched || other.IsBranched)
@@ -176,7 +181,9 @@ public sealed class MergedRow
             columns.ToImmutable());
     }
 
-    /// <summary>Whether both show the same in all columns but sums, which add up when equal rows meet.</summary>
+    /// <summary>
+    /// Whether both have the same values in all columns but sums, which add up when equal rows are merged.
+    /// </summary>
     internal bool IsSameBesideSums(MergedRow other) => Columns.Keys.Union(other.Columns.Keys).All(name =>
     {
         var (mine, theirs) = (Columns.GetValueOrDefault(name), other.Columns.GetValueOrDefault(name));

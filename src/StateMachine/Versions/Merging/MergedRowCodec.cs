@@ -75,7 +75,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Reads one without branches.</summary>
-    /// <exception cref="InvariantException">It is none that this version of the code knows.</exception>
+    /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow Read(ref SpanReader reader)
     {
         var seen = ReadSeen(ref reader);
@@ -89,7 +89,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Reads one with branches.</summary>
-    /// <exception cref="InvariantException">It is none that this version of the code knows.</exception>
+    /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow ReadBranched(ref SpanReader reader)
     {
         var seen = ReadSeen(ref reader);

@@ -7,7 +7,8 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// What a reader was shown of a merged row. It comes back with a put, which then changes only what differs from it.
+/// A summary of what a client has read of a merged row. The client sends it back with a put, which then changes only
+/// the cells that differ from it.
 /// All numbers are little-endian.
 /// <code>
 /// token = base64url(format:u8 (2), seen, columns:u32, whole:u8, by whole: cells (1) or digest:u64 (0), check:u32)
@@ -17,7 +18,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </summary>
 public sealed class ReadContext
 {
-    /// <summary>The most bytes of cells in a token: proxies take headers of about 4 KiB.</summary>
+    /// <summary>The maximum bytes of cells in a token, because proxies accept headers of about 4 KiB.</summary>
     private const int MostBytes = 2400;
 
     private const byte Format = 2;
@@ -31,15 +32,17 @@ public sealed class ReadContext
 
     private ReadContext(Seen seen) => Seen = seen;
 
-    /// <summary>The writes that the row was made of.</summary>
+    /// <summary>The version vector of the row that was read.</summary>
     public Seen Seen { get; }
 
-    /// <summary>Whether it names each cell. Of a large row it can only tell whether the row has changed.</summary>
+    /// <summary>
+    /// Whether it lists each cell. For a large row it has only a digest, which tells whether the row has changed.
+    /// </summary>
     internal bool IsWhole { get; private set; } = true;
 
-    /// <summary>Notes what a row shows.</summary>
-    /// <param name="row">The row; it need not be there.</param>
-    /// <param name="forms">The columns of its table; none for rows of any members.</param>
+    /// <summary>Builds the context of a row.</summary>
+    /// <param name="row">The row, which need not exist.</param>
+    /// <param name="forms">The columns of its table; none for a table without a schema.</param>
     public static ReadContext Of(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms)
     {
         var context = new ReadContext(row.SeenByWrites) { _columns = HashOf(forms) };
@@ -57,9 +60,9 @@ public sealed class ReadContext
     }
 
     /// <summary>Reads a token.</summary>
-    /// <param name="token">What somebody sent.</param>
-    /// <param name="place">Which row it is sent for.</param>
-    /// <returns>Null when the token is none, or one of another row.</returns>
+    /// <param name="token">The text that the client sent.</param>
+    /// <param name="place">Identifies the row that it was sent for.</param>
+    /// <returns>Null if the token is invalid, or for another row.</returns>
     public static ReadContext? Read(string token, ReadOnlySpan<byte> place)
     {
         ReadOnlySpan<byte> bytes = Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
@@ -77,13 +80,13 @@ public sealed class ReadContext
         }
         catch (InvariantException)
         {
-            // Anybody can compute the check.
+            // Any client can compute the check, so the content may be malformed.
             return null;
         }
     }
 
     /// <summary>Makes the token.</summary>
-    /// <param name="place">Which row: the same bytes for the same row.</param>
+    /// <param name="place">Identifies the row: the same bytes for the same row.</param>
     public string Write(ReadOnlySpan<byte> place)
     {
         var writer = new ByteWriter();
@@ -108,21 +111,21 @@ public sealed class ReadContext
     }
 
     /// <summary>
-    /// Whether a put can count against it: the columns are the same, and a large row has not changed.
+    /// Whether a put can be compared with it: the columns are the same, and a large row has not changed.
     /// </summary>
     public bool Fits(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
         _columns == HashOf(forms) && (IsWhole || !row.IsThere || Of(row, forms)._digest == _digest);
 
-    /// <summary>Whether the reader was shown all writes that a row is made of.</summary>
+    /// <summary>Whether the client has read all of a row's live writes.</summary>
     public bool HasSeen(MergedRow row) => Seen.Covers(row.SeenByWrites);
 
-    /// <summary>Whether the reader was shown a cell.</summary>
+    /// <summary>Whether the client has read a cell.</summary>
     /// <param name="column">The column's name.</param>
     /// <param name="item">The identity of the element or of the member's name; empty for a whole column.</param>
     /// <param name="value">The identity of the column's or member's value; empty for an element.</param>
     internal bool Has(string column, string item, string value) => _cells.Contains(HashOf(column, item, value));
 
-    /// <summary>The sum that the reader was shown; 0 for none.</summary>
+    /// <summary>The sum that the client has read; 0 for none.</summary>
     internal ReadOnlySpan<byte> SumOf(string column) =>
         _sums.TryGetValue(HashOf(column, "", ""), out var sum) ? sum : "0"u8;
 

@@ -1,12 +1,13 @@
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// A column that was dropped may come again with another rule, and old rows show their value in it if the type fits.
-/// A write first gives that value the form of the new rule. All writers come to the same form, so it counts once.
+/// Converts the stored state of a column that was dropped and re-added with another merge rule. Old rows show their
+/// value in it if the type fits, so a write first converts that value to the form of the new rule. All writers produce
+/// the same form, so it counts once.
 /// </summary>
 internal static class ReturnedColumns
 {
-    /// <summary>Whether a column is kept as a rule says.</summary>
+    /// <summary>Whether a column is stored in the form of a rule.</summary>
     public static bool IsKeptBy(this MergedColumn column, ColumnRule rule) => rule == column switch
     {
         MergedColumn.Sum => ColumnRule.Sum,
@@ -17,8 +18,8 @@ internal static class ReturnedColumns
 
     /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
     /// <param name="column">The column.</param>
-    /// <param name="own">What its own writer had seen. Some parts of a sum stand for no write.</param>
-    /// <param name="other">What the other writer had seen.</param>
+    /// <param name="own">The version vector of its own writer. Some parts of a sum represent no write.</param>
+    /// <param name="other">The version vector of the other writer.</param>
     public static Stamp LatestUnseen(this MergedColumn column, Seen own, Seen other)
     {
         var writes = column switch
@@ -31,11 +32,11 @@ internal static class ReturnedColumns
         return writes.Where(write => !other.Has(write)).DefaultIfEmpty().Max();
     }
 
-    /// <summary>The value of a column that is kept by another rule, in the form of this one.</summary>
+    /// <summary>Converts a column that is stored in the form of another rule.</summary>
     /// <param name="column">The column.</param>
-    /// <param name="rule">Its rule now.</param>
+    /// <param name="rule">Its current rule.</param>
     /// <param name="seed">The stamp for a value that no single write has made.</param>
-    /// <returns>Null if the rule takes no such value.</returns>
+    /// <returns>Null if the value does not fit the rule.</returns>
     public static MergedColumn? As(this MergedColumn column, ColumnRule rule, in Stamp seed)
     {
         if (column.Value is not { } json || !rule.Takes(json.Span))

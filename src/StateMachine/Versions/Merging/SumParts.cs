@@ -6,9 +6,10 @@ using Sum = RaftCluster.StateMachine.Versions.Merging.MergedColumn.Sum;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// Changes a sum. It has three kinds of parts: all that one writer has added, what was taken back of that, and a base.
-/// Writers who take back the same, or start from the same base, write the same part, so it counts once.
-/// In a row with branches a further part may be a zero, which tells how many digits after the point the sum shows.
+/// The operations on a sum column, which is a counter made of parts. There are three kinds: all that one writer has
+/// added, what was cancelled of that, and a base. Writers who cancel the same amount, or start from the same base,
+/// write the same part, so it counts once. In a row with branches, a further part may be a zero that records how many
+/// decimal places the sum shows.
 /// </summary>
 public static class SumParts
 {
@@ -16,7 +17,7 @@ public static class SumParts
     private const ulong ScaleOrigin = 1UL << 63;
     private const long OfDefault = 1;
 
-    /// <summary>How many bits of a base's number tell writers with equal times apart.</summary>
+    /// <summary>How many bits of a base's number distinguish writers with equal times.</summary>
     private const int WriterBits = 10;
 
     internal static Sum None { get; } = new(ImmutableSortedDictionary<ulong, (long, string)>.Empty);
@@ -26,7 +27,7 @@ public static class SumParts
         DecimalText.TryParse(number, out var read) && read.TryAdd(DecimalText.Zero, out _);
 
     /// <summary>
-    /// The sum as a row shows it. Nobody can refuse a merge, so a total with too many digits shows as the limit.
+    /// The sum as reads return it. A merge can't be rejected, so a total with too many digits is clamped to the limit.
     /// </summary>
     internal static ReadOnlyMemory<byte> Show(this Sum sum)
     {
@@ -47,7 +48,10 @@ public static class SumParts
         return total.AsMemory(0, fraction == 0 ? point : point + 1 + fraction);
     }
 
-    /// <summary>The sum without the zeros at its end that a value lacks, which earlier parts would leave.</summary>
+    /// <summary>
+    /// Returns a copy that shows as many decimal places as <paramref name="value"/>, without the trailing zeros that
+    /// earlier parts would leave.
+    /// </summary>
     internal static Sum SpelledAs(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
     {
         var scale = ScaleOf(value);
@@ -55,10 +59,10 @@ public static class SumParts
         return isSpelled ? sum : sum.WithScale(scale, stamp);
     }
 
-    /// <summary>The sum as 0.2.0 shows it too.</summary>
+    /// <summary>Returns a copy without the scale, as 0.2.0 shows it too.</summary>
     internal static Sum WithoutScale(this Sum sum) => new(sum.Parts.Remove(ScaleOrigin));
 
-    /// <summary>The newest of each part.</summary>
+    /// <summary>Merges two sums, keeping the newest of each part.</summary>
     internal static Sum Join(Sum one, Sum other)
     {
         var parts = one.Parts;
@@ -74,10 +78,10 @@ public static class SumParts
         return new Sum(parts);
     }
 
-    /// <summary>The sum with a default as its base, which replaces the base so far.</summary>
+    /// <summary>Returns a copy whose base is replaced by a default.</summary>
     internal static Sum From(this Sum sum, ReadOnlySpan<byte> number) => sum.WithBase(OfDefault, number);
 
-    /// <summary>The sum with more in a writer's own part.</summary>
+    /// <summary>Adds an amount to the writer's own part.</summary>
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)
     {
         var part = Encoding.ASCII.GetBytes(sum.Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0");
@@ -86,9 +90,9 @@ public static class SumParts
             sum.Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Sum.Add(part, amount)))));
     }
 
-    /// <summary>The sum at 0, with all its parts taken back.</summary>
+    /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
     /// <param name="sum">The sum.</param>
-    /// <param name="writers">Names all who have a part in it.</param>
+    /// <param name="writers">Covers all writers that have a part in it.</param>
     internal static Sum Cleared(this Sum sum, Seen writers)
     {
         var parts = sum.Parts;
@@ -102,7 +106,7 @@ public static class SumParts
     }
 
     /// <summary>
-    /// The sum at a value. Of writers who do this at once the latest counts, and what others add meanwhile stays.
+    /// Sets the sum to a value. Of concurrent assignments the latest wins, and concurrent additions are kept.
     /// </summary>
     internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, Seen writers, in Stamp stamp) =>
         sum.Cleared(writers).WithBase(NumberOf(stamp), value);

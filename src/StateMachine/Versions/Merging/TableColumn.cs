@@ -2,13 +2,13 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>What a three-way merge must know of a column.</summary>
+/// <summary>The part of a column's definition that a three-way merge needs.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Rule">How it is merged.</param>
-/// <param name="Kinds">The values that it holds: a bit for each <see cref="JsonValueKind"/>.</param>
-/// <param name="Earlier">What rows show that are older than the column, as JSON; empty for null.</param>
-/// <param name="Default">What a new row gets, as JSON; empty if it must be stated or is generated.</param>
-/// <param name="IsGenerated">Whether the leader makes its default: a time or a UUID.</param>
+/// <param name="Kinds">The types that it allows: a bit for each <see cref="JsonValueKind"/>.</param>
+/// <param name="Earlier">The JSON value that rows from before the column was added show in it; empty for null.</param>
+/// <param name="Default">The JSON default for a new row; empty if the value is required or generated.</param>
+/// <param name="IsGenerated">Whether the leader generates its default: a time or a UUID.</param>
 public sealed record TableColumn(
     string Name,
     ColumnRule Rule,
@@ -17,7 +17,7 @@ public sealed record TableColumn(
     ReadOnlyMemory<byte> Default,
     bool IsGenerated)
 {
-    /// <summary>Whether a value, as JSON, may stand in it.</summary>
+    /// <summary>Whether it allows a JSON value.</summary>
     internal bool Holds(ReadOnlySpan<byte> json) => !json.IsEmpty && (Kinds & (1 << (int)KindOf(json[0]))) != 0;
 
     private static JsonValueKind KindOf(byte first) => (char)first switch

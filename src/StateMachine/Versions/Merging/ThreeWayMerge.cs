@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>What comes of a three-way merge.</summary>
+/// <summary>The result of a three-way merge.</summary>
 internal abstract record MergeResult
 {
     private MergeResult()
@@ -15,14 +15,17 @@ internal abstract record MergeResult
     /// <summary>The row is written, or removed if the value is empty.</summary>
     public sealed record Changed(ReadOnlyMemory<byte> Value) : MergeResult;
 
-    /// <summary>The writer has not seen these columns as they are. None are named if the row is gone.</summary>
+    /// <summary>These columns have changed since the writer read them. The list is empty if the row is gone.</summary>
     public sealed record Conflict(ImmutableArray<string> Columns) : MergeResult;
 
-    /// <summary>The result would be no row of the table.</summary>
+    /// <summary>The result would not be a valid row of the table.</summary>
     public sealed record Unfit(string Detail) : MergeResult;
 }
 
-/// <summary>Merges a writer's change of a row, from the base that it saw, into the row as it is now.</summary>
+/// <summary>
+/// A three-way merge, as in Git: it applies a writer's change of a row, from the base that it saw, to the current row,
+/// column by column. It serves the uploads of devices that wrote offline.
+/// </summary>
 internal sealed class ThreeWayMerge
 {
     private static readonly ReadOnlyMemory<byte> _null = "null"u8.ToArray();
@@ -37,7 +40,7 @@ internal sealed class ThreeWayMerge
     /// <summary>Reads a change.</summary>
     /// <param name="columns">The table's columns; default if its rows are any JSON objects.</param>
     /// <param name="seen">The base, a JSON object; empty for an insert.</param>
-    /// <param name="value">What the writer made of it; empty for a delete.</param>
+    /// <param name="value">The row that the writer wrote; empty for a delete.</param>
     /// <param name="generated">The times and UUIDs for columns that the value lacks.</param>
     public ThreeWayMerge(
         ImmutableArray<TableColumn> columns,
@@ -50,7 +53,7 @@ internal sealed class ThreeWayMerge
         _generated = JsonMembers.Read(generated) ?? new();
     }
 
-    /// <summary>Merges.</summary>
+    /// <summary>Merges the change into a stored row.</summary>
     /// <param name="stored">The row as it is stored; empty if there is none.</param>
     /// <param name="wins">Whether the change also replaces what its writer has not seen.</param>
     public MergeResult Into(ReadOnlyMemory<byte> stored, bool wins)
@@ -163,7 +166,7 @@ internal sealed class ThreeWayMerge
         return isChanged ? new MergeResult.Changed(row.ToJson()) : new MergeResult.Unchanged();
     }
 
-    /// <summary>What the writer saw in a column. A base that lacks the column saw its default.</summary>
+    /// <summary>The value that the writer saw in a column. If the base lacks the column, that is its default.</summary>
     private ReadOnlyMemory<byte> BaseOf(TableColumn column, JsonMembers row)
     {
         if (_columns.IsDefault || !_base[column.Name].IsEmpty)
@@ -176,7 +179,7 @@ internal sealed class ThreeWayMerge
             return _null;
         }
 
-        // The default may have changed since the column was added, and a row has the one of its time.
+        // The default may have changed since the column was added, and a row has the one from when it was written.
         return !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default)
             ? column.Default
             : Either(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);
@@ -188,7 +191,7 @@ internal sealed class ThreeWayMerge
         [.. row.Names.Concat(_value.Names).Concat(_base.Names).Distinct(StringComparer.Ordinal).Select(
             static name => new TableColumn(name, ColumnRule.Newest, byte.MaxValue, default, default, false))];
 
-    /// <summary>The row as reads show it.</summary>
+    /// <summary>The row as reads return it.</summary>
     private JsonMembers Shown(JsonMembers stored)
     {
         var row = new JsonMembers();

@@ -3,14 +3,14 @@ using Grpc.Core;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Why an import from etcd can't go on.</summary>
+/// <summary>An error that ends an import from etcd.</summary>
 internal sealed class EtcdException(int exitCode, string code, string message, string? hint = null, Exception? cause = null) : Exception(message, cause)
 {
     internal Failure Failure => new(exitCode, code, Message, hint);
 
-    /// <summary>What a server answered.</summary>
+    /// <summary>Converts a server's gRPC error.</summary>
     /// <param name="who">The server.</param>
-    /// <param name="failed">The answer.</param>
+    /// <param name="failed">The response.</param>
     internal static EtcdException Of(string who, RpcException failed)
     {
         if (IsDistrust(failed))
@@ -29,7 +29,7 @@ internal sealed class EtcdException(int exitCode, string code, string message, s
         };
     }
 
-    /// <summary>Whether a server is not known: to ask again is of no use.</summary>
+    /// <summary>Whether the server's certificate is not trusted, so that a retry can't help.</summary>
     internal static bool IsDistrust(RpcException failed)
     {
         for (var cause = failed.Status.DebugException; cause is not null; cause = cause.InnerException)
@@ -44,5 +44,5 @@ internal sealed class EtcdException(int exitCode, string code, string message, s
     }
 }
 
-/// <summary>Something was missed, so both sides have to be compared anew.</summary>
+/// <summary>The import missed changes, so both clusters have to be compared again.</summary>
 internal sealed class MissedException(string why) : Exception(why);

@@ -5,16 +5,20 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>One import from a running etcd: copies it, follows its changes, and says when both are equal.</summary>
+/// <summary>
+/// Imports a running etcd into this cluster. It raises the cluster's revision above etcd's, copies users, leases and
+/// rows, follows etcd's changes, and reports when both are equal. If it misses a change, it starts another pass. In
+/// these files, "there" is etcd and "here" is the target cluster.
+/// </summary>
 internal sealed class EtcdImport
 {
     /// <summary>
-    /// The revision here is raised to a multiple of this, one to two times as far ahead of etcd's: etcd may go on for long, and the same import
-    /// run again raises nothing.
+    /// The target's revision is raised to a multiple of this, one to two steps ahead of etcd's. So etcd can keep
+    /// running for a long time, and rerunning the import raises nothing.
     /// </summary>
     private const long Ahead = 1_000_000;
 
-    /// <summary>So often the rows may turn out to differ in number before somebody else must be writing here.</summary>
+    /// <summary>After this many row count mismatches, another client must be writing to the target.</summary>
     private const int MostDifferences = 3;
 
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(200);
@@ -59,7 +63,7 @@ internal sealed class EtcdImport
     internal async Task<int> RunAsync()
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_context.Terminal.Hurry);
-        // Before it has copied all, an interruption ends it. Later it is the wish to end with both equal.
+        // During the initial copy, an interrupt aborts. Afterwards it means: finish once both are equal.
         await using var interruption = _context.Cancellation.Register(() =>
         {
             if (!_follows)
@@ -109,7 +113,10 @@ internal sealed class EtcdImport
         }
     }
 
-    /// <summary>Has the revision here be ahead of etcd's, so that a client which goes on from one of etcd's is told that it missed something.</summary>
+    /// <summary>
+    /// Raises the target's revision above etcd's, so that a client that resumes from an etcd revision learns that it
+    /// missed changes.
+    /// </summary>
     private async Task RaiseAsync(long revision, CancellationToken stop)
     {
         _raised = ((revision / Ahead) + 2) * Ahead;
@@ -161,7 +168,7 @@ internal sealed class EtcdImport
                 isCounted = true;
                 if (isLast)
                 {
-                    // Their clients have the whole time to come here.
+                    // Give the leases' clients a full TTL to switch over.
                     await _leases.RenewAsync(everyOne: true, stop);
                 }
 
@@ -190,7 +197,7 @@ internal sealed class EtcdImport
         }
     }
 
-    /// <summary>Ends the pass when rows here may be other than it left them.</summary>
+    /// <summary>Ends the pass if the target's rows may differ from what it wrote.</summary>
     private void Check(long begun, long lost)
     {
         if (_leases.Lost != lost)

@@ -5,32 +5,32 @@ using RaftCluster.Cli.EtcdMessages;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The leases of an etcd, copied with their ids. Its clients keep them alive there; here this import does, until they come. A lease that
-/// ended there is ended here.
+/// Mirrors etcd's leases in the target cluster, with the same ids. Their clients renew them in etcd, and the import
+/// renews the copies until the clients switch over. A lease that ends in etcd is revoked in the target.
 /// </summary>
-/// <param name="source">Where they come from.</param>
-/// <param name="target">Where they go to.</param>
+/// <param name="source">The etcd cluster.</param>
+/// <param name="target">The target cluster.</param>
 /// <param name="time">The clock.</param>
 internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvider time)
 {
     private const int AtOnce = 16;
 
-    /// <summary>How often it is looked for leases that are to be kept alive: the shortest last two seconds.</summary>
+    /// <summary>How often to check for leases to renew. The shortest last two seconds.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(250);
 
     private readonly ConcurrentDictionary<long, Held> _held = new();
     private long _lost;
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of mirrored leases.</summary>
     internal int Count => _held.Count;
 
-    /// <summary>How many ended here and not there, with their rows.</summary>
+    /// <summary>The number of leases that expired in the target, with their rows, while still alive in etcd.</summary>
     internal long Lost => Volatile.Read(ref _lost);
 
-    /// <summary>Whether a lease is there.</summary>
+    /// <summary>Whether a lease is mirrored.</summary>
     internal bool Has(long id) => _held.ContainsKey(id);
 
-    /// <summary>Makes and ends leases here as they were made and ended there.</summary>
+    /// <summary>Grants and revokes leases in the target to match etcd.</summary>
     internal async Task CopyAsync(CancellationToken stop)
     {
         var there = await source.AskAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseLeasesAsync(new LeaseLeasesRequest(), options), stop);
@@ -50,7 +50,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         }, stop);
     }
 
-    /// <summary>Makes those of some leases that are there and not here.</summary>
+    /// <summary>Grants those of the given leases that exist in etcd but not yet in the target.</summary>
     internal Task MakeAsync(IEnumerable<long> ids, CancellationToken stop) => ForEachAsync(ids.Where(id => !Has(id)), async (id, token) =>
     {
         var there = await source.AskAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id }, options), token);
@@ -66,13 +66,13 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         }
         catch (RpcException known) when (known.StatusCode == StatusCode.FailedPrecondition && known.Status.Detail.Contains("lease already exists", StringComparison.Ordinal))
         {
-            // An earlier import made it, or this one did and did not hear of it.
+            // An earlier import created it, or this one did and lost the response.
         }
 
         _held[id] = new Held(TimeSpan.FromSeconds(there.GrantedTTL), 0);
     }, stop);
 
-    /// <summary>Keeps them alive until it is cancelled.</summary>
+    /// <summary>Renews the leases until cancelled.</summary>
     internal async Task KeepAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
@@ -83,7 +83,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
             }
             catch (Exception failed) when (failed is RpcException or EtcdException or OperationCanceledException)
             {
-                // The next turn is soon. If a lease ends meanwhile, it is noticed then.
+                // The next round is soon, and will notice any lease that expired meanwhile.
                 target.Leave();
             }
 
@@ -93,7 +93,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
 
     /// <summary>Renews the leases for which it is time.</summary>
     /// <param name="everyOne">Renews all.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the call.</param>
     internal async Task RenewAsync(bool everyOne, CancellationToken stop)
     {
         var due = _held.Where(lease => everyOne || lease.Value.IsDue(time)).Select(static lease => lease.Key).ToList();
@@ -136,7 +136,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     private static Task ForEachAsync(IEnumerable<long> ids, Func<long, CancellationToken, ValueTask> body, CancellationToken stop) =>
         Parallel.ForEachAsync(ids.ToList(), new ParallelOptions { MaxDegreeOfParallelism = AtOnce, CancellationToken = stop }, body);
 
-    /// <summary>A lease that is there.</summary>
+    /// <summary>A mirrored lease.</summary>
     /// <param name="Term">How long it lasts without a keep-alive.</param>
     /// <param name="RenewedAt">When it was renewed last; 0 for not yet.</param>
     private readonly record struct Held(TimeSpan Term, long RenewedAt)

@@ -7,16 +7,16 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>How one proves who one is, and knows the other.</summary>
+/// <summary>The credentials and trusted CAs for connecting to a cluster over etcd's protocol.</summary>
 internal sealed record EtcdLogin
 {
     /// <summary>The CAs that signed the servers' certificates; null for those that this machine trusts.</summary>
     internal X509Certificate2Collection? Authorities { get; init; }
 
-    /// <summary>The certificate that is shown, with its chain; null for none.</summary>
+    /// <summary>The client certificate with its chain; null for none.</summary>
     internal SslStreamCertificateContext? Certificate { get; init; }
 
-    /// <summary>Who logs in; null for nobody.</summary>
+    /// <summary>The user name; null for no login.</summary>
     internal string? User { get; init; }
 
     /// <summary>The user's password.</summary>
@@ -25,7 +25,10 @@ internal sealed record EtcdLogin
     /// <summary>A token that goes with each request; null for none.</summary>
     internal string? Token { get; init; }
 
-    /// <summary>As <c>etcdctl</c> takes it from the environment: a password on a command line is there for all to read.</summary>
+    /// <summary>
+    /// Reads the environment variables of <c>etcdctl</c>. A password on the command line would be visible to other
+    /// users.
+    /// </summary>
     /// <exception cref="IOException">A file can't be read, or holds something else.</exception>
     internal static EtcdLogin OfEnvironment(Terminal terminal)
     {
@@ -42,7 +45,7 @@ internal sealed record EtcdLogin
         };
     }
 
-    /// <summary>As all other commands do it with the cluster.</summary>
+    /// <summary>Uses the same credentials as the other commands use for the cluster.</summary>
     /// <exception cref="IOException">A file can't be read, or holds something else.</exception>
     internal static EtcdLogin Of(RaftClusterOptions own) => new()
     {
@@ -51,12 +54,12 @@ internal sealed record EtcdLogin
         Token = own.Token,
     };
 
-    /// <summary>Makes connections that prove it.</summary>
+    /// <summary>Creates an HTTP handler that connects with these certificates.</summary>
     internal SocketsHttpHandler Handler()
     {
         var handler = new SocketsHttpHandler
         {
-            // No proxy passes this protocol on in clear text.
+            // Proxies don't forward this protocol in clear text.
             UseProxy = false,
             ConnectTimeout = TimeSpan.FromSeconds(2),
             EnableMultipleHttp2Connections = true,

@@ -5,18 +5,22 @@ using RaftCluster.Cli.EtcdMessages;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The nodes of one cluster, spoken to by etcd's protocol. What fails on the way is asked again, at the next node.</summary>
-/// <param name="name">What people call the cluster.</param>
+/// <summary>
+/// A gRPC client for one cluster that speaks etcd's protocol. It retries transient failures at the next node.
+/// </summary>
+/// <param name="name">The cluster's name in messages.</param>
 /// <param name="endpoints">Where the nodes are.</param>
-/// <param name="login">How they know who asks.</param>
-/// <param name="timeLimit">How long it is tried again.</param>
-/// <param name="terminal">Has the clock.</param>
+/// <param name="login">The credentials.</param>
+/// <param name="timeLimit">How long to keep retrying.</param>
+/// <param name="terminal">Provides the clock.</param>
 internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, EtcdLogin login, TimeSpan timeLimit, Terminal terminal) : IDisposable
 {
-    /// <summary>The longest answer that is taken: more than one row always is shorter, since etcd takes no longer requests by default.</summary>
+    /// <summary>
+    /// The maximum response size. A single row always fits, because etcd by default accepts no request this large.
+    /// </summary>
     private const int LongestAnswer = 64 << 20;
 
-    /// <summary>How long one request may take. A write is not done later than that, if it is done at all.</summary>
+    /// <summary>The deadline of one request. A write is applied within this time or not at all.</summary>
     internal static readonly TimeSpan LongestRequest = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -27,21 +31,21 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     private string? _token = login.Token;
     private long _unknownAt;
 
-    /// <summary>What people call the cluster.</summary>
+    /// <summary>The cluster's name in messages.</summary>
     internal string Name => name;
 
-    /// <summary>Whether nobody knows what became of a write, and it may still be done.</summary>
+    /// <summary>Whether a write with an unknown outcome may still be applied.</summary>
     internal bool HasUnknown => Volatile.Read(ref _unknownAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < LongestRequest;
 
     /// <summary>When a write's outcome was last unknown; 0 for never.</summary>
     internal long UnknownAt => Volatile.Read(ref _unknownAt);
 
-    /// <summary>Asks, until there is an answer.</summary>
-    /// <param name="ask">What is asked.</param>
-    /// <param name="stop">Gives up.</param>
-    /// <param name="isWrite">Whether it changes something, so that it matters when nobody knows whether it was done.</param>
-    /// <exception cref="RpcException">It was refused.</exception>
-    /// <exception cref="EtcdException">No node answered.</exception>
+    /// <summary>Makes a call, retrying until there is a response.</summary>
+    /// <param name="ask">Starts the call.</param>
+    /// <param name="stop">Cancels the call.</param>
+    /// <param name="isWrite">Whether the call is a write, so that an unknown outcome must be recorded.</param>
+    /// <exception cref="RpcException">It was rejected.</exception>
+    /// <exception cref="EtcdException">No node responded.</exception>
     internal async Task<T> AskAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> ask, CancellationToken stop, bool isWrite = false)
     {
         var begun = terminal.Time.GetTimestamp();
@@ -71,7 +75,7 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
             }
             catch (RpcException old) when (old.StatusCode == StatusCode.Unauthenticated && login.User is not null && !hasLoggedIn)
             {
-                // etcd forgets who was silent for a while, or whom another node let in.
+                // etcd does not recognize a token that has been idle for a while, or that another node issued.
                 hasLoggedIn = true;
                 Forget();
             }
@@ -87,14 +91,14 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
         }
     }
 
-    /// <summary>Who refused.</summary>
+    /// <summary>Returns the name of the cluster that rejected a call.</summary>
     internal static string NameOf(RpcException refused) => refused.Data[nameof(Name)] as string ?? "a server";
 
     /// <summary>Opens a stream.</summary>
     internal async Task<T> OpenAsync<T>(Func<CallInvoker, CallOptions, T> open, CancellationToken stop) =>
         open(Invoker(Volatile.Read(ref _at)), await OptionsAsync(null, stop));
 
-    /// <summary>Whether another attempt may do.</summary>
+    /// <summary>Whether a failure is transient, so that a retry may succeed.</summary>
     internal static bool MayPass(RpcException failed) => !EtcdException.IsDistrust(failed) && failed.StatusCode switch
     {
         StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => true,
@@ -104,13 +108,13 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
         _ => false,
     };
 
-    /// <summary>Goes to the next node, unless somebody did so already.</summary>
+    /// <summary>Moves to the next node, unless another call has already done so.</summary>
     internal void Leave(int at) => Interlocked.CompareExchange(ref _at, (at + 1) % endpoints.Length, at);
 
     /// <summary>Goes to the next node.</summary>
     internal void Leave() => Leave(Volatile.Read(ref _at));
 
-    /// <summary>Forgets a login that the server no longer knows.</summary>
+    /// <summary>Discards a login token that the server no longer accepts.</summary>
     internal void Forget() => _token = login.Token;
 
     public void Dispose()

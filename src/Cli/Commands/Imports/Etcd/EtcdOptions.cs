@@ -28,7 +28,7 @@ internal sealed class EtcdOptions
         Description = "With --from-etcd: exits as soon as both are equal. Default: keep following changes.",
     };
 
-    /// <summary>What is wrong with the command line; null when nothing is.</summary>
+    /// <summary>Validates the command line. Returns the error, or null.</summary>
     /// <param name="result">The command line.</param>
     /// <param name="file">The file, which is the other source.</param>
     /// <param name="ofFiles">Options that are for files.</param>

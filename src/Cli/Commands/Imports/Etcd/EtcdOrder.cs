@@ -4,10 +4,10 @@ using RaftCluster.Cli.EtcdMessages;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Finds what to write, so that the rows here were made and last changed in the same order as in etcd. etcd's locks and
-/// elections rest on that order. A row that was changed since it was made is written twice.
+/// Plans the writes so that the target's rows are created and last changed in the same order as in etcd, because etcd's
+/// locks and elections depend on that order. A row that was changed after its creation is written twice.
 /// </summary>
-/// <param name="values">Keeps the values.</param>
+/// <param name="values">Buffers the values.</param>
 /// <param name="upTo">The revision of etcd after which a watch brings the changes.</param>
 internal sealed class EtcdOrder(EtcdValues values, long upTo)
 {
@@ -41,7 +41,7 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
     }
 
     /// <summary>
-    /// The changes from the first revision on that is missing here or out of order, and how many they are.
+    /// Returns the changes from the first revision that is missing or out of order in the target, and their number.
     /// </summary>
     internal (IEnumerable<EtcdChange> Changes, int Count) Missing()
     {
@@ -70,7 +70,7 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
 
     private sealed record Row(ByteString Key, EtcdValues.Kept Value, long Lease);
 
-    /// <summary>The making of a row, or its last change.</summary>
+    /// <summary>The creation of a row, or its last change.</summary>
     /// <param name="There">Its revision in etcd.</param>
     /// <param name="Version">The row's version afterwards.</param>
     /// <param name="Row">The row.</param>

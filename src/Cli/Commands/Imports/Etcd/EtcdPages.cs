@@ -4,7 +4,7 @@ using RaftCluster.Cli.EtcdMessages;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Reads the rows of a range in pages that are as long as memory allows, however long the rows are.</summary>
+/// <summary>Reads a key range in pages, adapting the page size to the size of the rows.</summary>
 internal sealed class EtcdPages(EtcdNodes nodes)
 {
     private const long MostRows = 5_000;
@@ -36,15 +36,15 @@ internal sealed class EtcdPages(EtcdNodes nodes)
         }
     }
 
-    /// <summary>What is left of a range behind a page; null when nothing is.</summary>
+    /// <summary>Returns the part of a range after a page; null if nothing remains.</summary>
     internal static EtcdRange? Behind(EtcdRange range, RangeResponse page) => page.More
         ? range with { Start = ByteString.CopyFrom([.. page.Kvs[^1].Key.Span, 0]) }
         : null;
 
     /// <summary>How many rows a range has, and the newest revision.</summary>
     /// <param name="range">The keys.</param>
-    /// <param name="revision">When; 0 for now.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="revision">The revision to count at; 0 for the current one.</param>
+    /// <param name="stop">Cancels the call.</param>
     internal Task<RangeResponse> CountAsync(EtcdRange range, long revision, CancellationToken stop) => nodes.AskAsync(
         (invoker, options) => new KV.KVClient(invoker).RangeAsync(
             new RangeRequest { Key = range.Start, RangeEnd = range.End, Revision = revision, CountOnly = true }, options),

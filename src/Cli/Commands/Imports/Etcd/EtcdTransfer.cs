@@ -6,8 +6,8 @@ using RaftCluster.Cli.EtcdMessages;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Brings the rows here to what they are in etcd: first compares all and writes them in etcd's order, and then repeats
-/// what changed since it began. It reads no old revision, so etcd may be compacted meanwhile.
+/// Makes the target's rows equal to etcd's. It first compares all rows and writes them in etcd's order, and then
+/// replays the changes since it started. It reads no rows at old revisions, so etcd may be compacted meanwhile.
 /// </summary>
 internal sealed class EtcdTransfer(
     EtcdPlan plan, EtcdNodes source, EtcdNodes target, EtcdLeases leases, EtcdWriter writer)
@@ -18,18 +18,20 @@ internal sealed class EtcdTransfer(
     private readonly EtcdPages _there = new(source);
     private readonly EtcdPages _here = new(target);
 
-    /// <summary>Hashes of the keys that this import has copied. A later comparison deletes those that etcd has no more.</summary>
+    /// <summary>
+    /// Hashes of the keys that this import has copied. A later comparison deletes those that etcd no longer has.
+    /// </summary>
     private readonly HashSet<ulong> _copied = [];
 
-    /// <summary>The revision of etcd up to which all is here.</summary>
+    /// <summary>The etcd revision up to which everything has been copied.</summary>
     internal long Reached { get; private set; }
 
-    /// <summary>How many rows stay here that etcd does not have.</summary>
+    /// <summary>The number of target rows that etcd does not have and that are kept.</summary>
     internal long Others { get; private set; }
 
     /// <summary>Compares all rows, and writes what is missing up to the revision at which the copy began.</summary>
-    /// <param name="shown">Told for how many rows the work is done. Reading them is the first half of it.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="shown">Receives the progress in rows. Reading counts as the first half of the work.</param>
+    /// <param name="stop">Cancels the call.</param>
     internal async Task CompareAsync(Action<long> shown, CancellationToken stop)
     {
         Others = 0;
@@ -51,8 +53,8 @@ internal sealed class EtcdTransfer(
         await writer.WriteAsync(changes, more => shown((rows + (rows * (written += more) / count)) / 2), stop);
     }
 
-    /// <summary>Repeats what changed.</summary>
-    /// <returns>Whether there was anything.</returns>
+    /// <summary>Replays the changes that the watch has buffered.</summary>
+    /// <returns>Whether the copy advanced.</returns>
     internal async Task<bool> ChangeAsync(EtcdWatch watch, CancellationToken stop)
     {
         var changes = new List<EtcdChange>();
@@ -81,9 +83,11 @@ internal sealed class EtcdTransfer(
     /// <summary>Begins at a revision.</summary>
     internal void Begin(long revision) => Reached = revision;
 
-    /// <summary>Whether both have as many rows, as far as that tells anything.</summary>
+    /// <summary>
+    /// Counts the rows on both sides. Where the target's count would be meaningless, returns etcd's for both.
+    /// </summary>
     /// <param name="refused">How many rows could not be written.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the call.</param>
     /// <returns>Null when etcd has compacted the revision meanwhile.</returns>
     internal async Task<(long There, long Here)?> CountAsync(long refused, CancellationToken stop)
     {
@@ -104,12 +108,14 @@ internal sealed class EtcdTransfer(
     /// <summary>etcd's newest revision, and its cluster's id.</summary>
     internal Task<ResponseHeader> LookThereAsync(CancellationToken stop) => _there.LookAsync(plan.Source, stop);
 
-    /// <summary>The newest revision here, and this cluster's id.</summary>
+    /// <summary>The target's newest revision, and its cluster's id.</summary>
     internal Task<ResponseHeader> LookHereAsync(CancellationToken stop) => _here.LookAsync(plan.Target, stop);
 
     private static ulong HashOf(ByteString key) => BitConverter.ToUInt64(SHA256.HashData(key.Span));
 
-    /// <summary>Hands a page of etcd's rows to the order, and deletes the rows here that are not in it.</summary>
+    /// <summary>
+    /// Adds a page of etcd's rows to the write plan, and deletes the target rows in its range that etcd lacks.
+    /// </summary>
     private async Task ComparePageAsync(RangeResponse page, EtcdRange? part, EtcdOrder order, CancellationToken stop)
     {
         var rows = page.Kvs.ToDictionary(row => plan.KeyOf(row.Key));
@@ -145,7 +151,10 @@ internal sealed class EtcdTransfer(
         && (leases.Has(there.Lease) ? there.Lease : 0) == here.Lease
         && (there.Version == here.Version || !writer.KeepsVersions);
 
-    /// <summary>Whether a row that etcd does not have is deleted. Unless this import copied it, nobody can tell whether an earlier import left it or somebody else wrote it.</summary>
+    /// <summary>
+    /// Whether to delete a row that etcd does not have. Unless this import copied it, it may come from an earlier
+    /// import or from another client, so the user must decide.
+    /// </summary>
     private bool IsToGo(KeyValue row)
     {
         if (_copied.Contains(HashOf(row.Key)))

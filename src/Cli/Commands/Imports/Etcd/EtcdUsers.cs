@@ -4,22 +4,22 @@ using RaftCluster.Cli.EtcdUserMessages;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Copies etcd's roles and users. etcd tells no passwords, so the users come without one. A role or a token that is
-/// here already and has other rights stays as it is: it may be somebody else's.
+/// Copies etcd's roles and users. etcd does not reveal passwords, so the users are created without one. An existing
+/// role or token with other permissions is left unchanged, because it may belong to someone else.
 /// </summary>
 /// <param name="source">etcd.</param>
 /// <param name="target">The cluster.</param>
-/// <param name="tell">Takes a line for the person who runs the import.</param>
+/// <param name="tell">Prints a message for the user.</param>
 internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<string> tell)
 {
     private const string Root = "root";
 
-    /// <summary>The roles here that may do what they may in etcd.</summary>
+    /// <summary>The target's roles whose permissions match etcd's.</summary>
     private readonly HashSet<string> _roles = [Root];
 
     private readonly HashSet<string> _told = [];
 
-    /// <summary>Copies what is missing here. What is refused is told, and the import goes on.</summary>
+    /// <summary>Copies what the target lacks. Rejections are reported, and the import continues.</summary>
     internal Task CopyAsync(CancellationToken stop) => TryAsync("Users and roles are", async () =>
     {
         foreach (var role in (await AskAsync(
@@ -101,7 +101,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         }
     }
 
-    /// <returns>False when it was there already.</returns>
+    /// <returns>False if it already existed.</returns>
     private async Task<bool> AddAsync(
         Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<Nothing>> add, CancellationToken stop)
     {

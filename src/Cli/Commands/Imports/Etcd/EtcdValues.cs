@@ -2,9 +2,7 @@ using Google.Protobuf;
 
 namespace RaftCluster.Cli;
 
-/// <summary>
-/// Keeps the values that were read until it is their turn: the first in memory, the others in a temporary file.
-/// </summary>
+/// <summary>Buffers values until they are written: in memory up to a limit, and then in a temporary file.</summary>
 /// <param name="mostInMemory">How many bytes stay in memory.</param>
 internal sealed class EtcdValues(long mostInMemory = 64 << 20) : IDisposable
 {
@@ -12,8 +10,8 @@ internal sealed class EtcdValues(long mostInMemory = 64 << 20) : IDisposable
     private long _inMemory;
     private long _inFile;
 
-    /// <summary>Keeps a value.</summary>
-    /// <exception cref="IOException">The folder for temporary files has no room.</exception>
+    /// <summary>Stores a value.</summary>
+    /// <exception cref="IOException">The temporary folder has no free space.</exception>
     internal Kept Keep(ByteString value)
     {
         if (_inMemory + value.Length <= mostInMemory)
@@ -46,15 +44,14 @@ internal sealed class EtcdValues(long mostInMemory = 64 << 20) : IDisposable
 
     private static FileStream Open()
     {
-        // Only its owner can read such a file. Without a name it also leaves no secrets behind when the import is
-        // killed.
+        // Only its owner can read the file. Unlinking it at once leaves no secrets behind if the import is killed.
         var path = Path.GetTempFileName();
         var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
         File.Delete(path);
         return file;
     }
 
-    /// <summary>Where a value is.</summary>
+    /// <summary>A reference to a buffered value.</summary>
     /// <param name="Value">The value; null when it is in the file.</param>
     /// <param name="Offset">Where it begins in the file.</param>
     /// <param name="Length">Its length.</param>

@@ -7,13 +7,13 @@ using RaftCluster.Cli.EtcdMessages;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// All changes of an etcd from a revision on, read ahead. All keys are watched, whatever is wanted: then the last
-/// change's revision tells how far etcd has come.
+/// Watches etcd from a revision on, and buffers the changes. It watches all keys, whatever the prefix, so that the last
+/// change's revision shows how far etcd has advanced.
 /// </summary>
 internal sealed class EtcdWatch : IAsyncDisposable
 {
     /// <summary>
-    /// So many bytes are read ahead while rows are copied; etcd keeps the others until it is compacted.
+    /// The maximum number of bytes to buffer while rows are copied. etcd retains the rest until it is compacted.
     /// </summary>
     private const long MostAhead = 64 << 20;
 
@@ -35,10 +35,10 @@ internal sealed class EtcdWatch : IAsyncDisposable
         _reading = ReadAsync(_stop.Token);
     }
 
-    /// <summary>What came and was not taken yet. It ends with the reason why no more comes.</summary>
+    /// <summary>The buffered responses. The channel completes with the error that ended the watch.</summary>
     internal ChannelReader<WatchResponse> Answers => _answers.Reader;
 
-    /// <summary>Takes the next answer, if one came.</summary>
+    /// <summary>Takes the next buffered response, if there is one.</summary>
     internal bool TryRead([NotNullWhen(true)] out WatchResponse? answer)
     {
         if (!_answers.Reader.TryRead(out answer))
@@ -92,7 +92,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
 
                         _ = Interlocked.Add(ref _ahead, answer.CalculateSize());
                         await _answers.Writer.WriteAsync(answer, stop);
-                        // A part of a revision is read again after a break.
+                        // A partly received revision is read again after a reconnect.
                         _next = answer.Fragment ? last.Kv.ModRevision : last.Kv.ModRevision + 1;
                     }
                 }
@@ -121,18 +121,18 @@ internal sealed class EtcdWatch : IAsyncDisposable
     }
 }
 
-/// <summary>Keys of etcd from one on.</summary>
+/// <summary>A range of etcd keys.</summary>
 /// <param name="Start">The first key.</param>
-/// <param name="End">The first key that is not meant, or <see cref="NoEnd"/>.</param>
+/// <param name="End">The exclusive end, or <see cref="NoEnd"/>.</param>
 internal readonly record struct EtcdRange(ByteString Start, ByteString End)
 {
     /// <summary>The first of all keys.</summary>
     internal static readonly ByteString First = ByteString.CopyFrom(0);
 
-    /// <summary>Stands for the end of all keys.</summary>
+    /// <summary>Represents the end of the key space.</summary>
     internal static readonly ByteString NoEnd = ByteString.CopyFrom(0);
 
-    /// <summary>All keys that begin so.</summary>
+    /// <summary>Returns the range of all keys with a prefix.</summary>
     internal static EtcdRange Of(string prefix)
     {
         if (prefix.Length == 0)
@@ -140,13 +140,13 @@ internal readonly record struct EtcdRange(ByteString Start, ByteString End)
             return new EtcdRange(First, NoEnd);
         }
 
-        // Text in UTF-8 has no byte that can't be raised.
+        // UTF-8 never contains 0xFF, so the last byte can always be incremented.
         var end = System.Text.Encoding.UTF8.GetBytes(prefix);
         end[^1]++;
         return new EtcdRange(ByteString.CopyFromUtf8(prefix), ByteString.CopyFrom(end));
     }
 
-    /// <summary>Whether a key is one of them.</summary>
+    /// <summary>Whether the range contains a key.</summary>
     internal bool Has(ByteString key) =>
         key.Span.SequenceCompareTo(Start.Span) >= 0 && (End == NoEnd || key.Span.SequenceCompareTo(End.Span) < 0);
 }

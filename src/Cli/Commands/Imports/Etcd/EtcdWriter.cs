@@ -5,12 +5,12 @@ using RaftCluster.Cli.EtcdMessages;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Repeats changes in their order: each revision of etcd's becomes a revision here, many in one request.
+/// Replays changes in the target in order. Each etcd revision becomes one revision, and a request carries many.
 /// </summary>
-/// <param name="target">Where they go to.</param>
+/// <param name="target">The target cluster.</param>
 /// <param name="leases">The leases that the rows are on.</param>
-/// <param name="refused">Told of a row that can't be written, and why; it throws when the import is to end.</param>
-/// <param name="warn">Told what the copy will lack.</param>
+/// <param name="refused">Called with a row that can't be written, and the reason. It throws to end the import.</param>
+/// <param name="warn">Prints a warning about what the copy will lack.</param>
 internal sealed class EtcdWriter(
     EtcdNodes target, EtcdLeases leases, Action<ByteString, string> refused, Action<string> warn)
 {
@@ -24,8 +24,8 @@ internal sealed class EtcdWriter(
 
     /// <summary>Writes changes.</summary>
     /// <param name="changes">The changes, ordered by revision.</param>
-    /// <param name="written">Told how many more are written.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="written">Receives the number of newly written changes.</param>
+    /// <param name="stop">Cancels the call.</param>
     internal async Task WriteAsync(IEnumerable<EtcdChange> changes, Action<int>? written, CancellationToken stop)
     {
         foreach (var part in Parts(changes))
@@ -36,9 +36,7 @@ internal sealed class EtcdWriter(
         }
     }
 
-    /// <summary>
-    /// Cuts changes into requests. It cuts within a revision only when that alone is too long for one.
-    /// </summary>
+    /// <summary>Splits changes into requests. A revision is split only if it is too large for one request.</summary>
     private static IEnumerable<List<EtcdChange>> Parts(IEnumerable<EtcdChange> changes)
     {
         var (part, bytes) = (new List<EtcdChange>(), 0);
@@ -66,7 +64,7 @@ internal sealed class EtcdWriter(
 
     private static int LengthOf(EtcdChange change) => change.Key.Length + change.Value.Length + 48;
 
-    /// <summary>Whether a row can't be written as it is, while others can.</summary>
+    /// <summary>Whether an error is specific to one row, so that the others can still be written.</summary>
     private static bool IsOfRow(RpcException wrong) =>
         wrong.StatusCode is StatusCode.InvalidArgument or StatusCode.FailedPrecondition
         || (wrong.StatusCode == StatusCode.ResourceExhausted
@@ -90,13 +88,13 @@ internal sealed class EtcdWriter(
             }
             catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound && tries++ < Tries)
             {
-                // A lease ended here while its clients keep it there.
+                // A lease expired in the target while its clients keep it alive in etcd.
                 await leases.RenewAsync(everyOne: true, stop);
                 await MakeLeasesAsync(part, stop);
             }
             catch (RpcException wrong) when (IsOfRow(wrong) && part.Count > 1)
             {
-                // One of them is at fault, and the others are written.
+                // One of the rows is invalid. Bisect to find it, and write the others.
                 await WritePartAsync(part[..(part.Count / 2)], stop);
                 part = part[(part.Count / 2)..];
             }
@@ -130,7 +128,7 @@ internal sealed class EtcdWriter(
         return answer.Written;
     }
 
-    /// <summary>Writes the first revision of some changes by etcd's own calls.</summary>
+    /// <summary>Writes the first revision of the changes with etcd's standard API.</summary>
     /// <returns>How many of the changes are written.</returns>
     private async Task<int> TransactAsync(List<EtcdChange> part, CancellationToken stop)
     {
