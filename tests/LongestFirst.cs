@@ -12,7 +12,7 @@ namespace RaftCluster.Tests;
 /// </summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
-    private static readonly string[][] _groups = [["EndToEnd"], ["Cli", "Node.Offline"], ["Node.Consensus", "Node.Log", "StateMachine", "Chaos", "Deploy"]];
+    private static readonly string[][] _groups = [["EndToEnd"], ["Cli", "Node.Tools.Offline"], ["Node.Consensus", "Node.Log", "StateMachine", "Chaos", "Deploy"]];
 
     public IReadOnlyCollection<TTestCollection> OrderTestCollections<TTestCollection>(IReadOnlyCollection<TTestCollection> testCollections)
         where TTestCollection : ITestCollection =>

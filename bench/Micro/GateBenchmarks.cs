@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Micro;
 

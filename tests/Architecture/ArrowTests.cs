@@ -36,20 +36,23 @@ public sealed class ArrowTests
     [Theory]
     [InlineData("DotNext", "src/Consensus/")]
     [InlineData("RocksApi", "src/StateMachine/Storage/")]
-    [InlineData("Prometheus", "src/Node/Metrics/")]
-    [InlineData("OpenTelemetry", "src/Node/Tracing/")]
+    [InlineData("Prometheus", "src/Node/(Operations|Features/Etcd)/Metrics/")]
+    [InlineData("OpenTelemetry", "src/Node/Platform/Tracing/")]
     public void A_library_is_known_in_one_folder_alone(string library, string folder)
     {
         var knowing = Repository.Sources("src").Where(source => source.Names(library)).Select(source => source.Path).ToList();
 
         Assert.NotEmpty(knowing);
-        Assert.All(knowing, path => Assert.StartsWith(folder, path, StringComparison.Ordinal));
+        Assert.All(knowing, path => Assert.Matches($"^{folder}", path));
     }
 
     [Theory, InlineData("src/StateMachine"), InlineData("src/Consensus"), InlineData("src/Node")]
     public void Table_of_layers_has_one_row_for_each_folder(string project) => Assert.Equal(
         Repository.Sources(project).Select(Layers.FolderOf).Distinct().Order(StringComparer.Ordinal),
-        Layers.Read(project).Select(layer => layer.Folder).Order(StringComparer.Ordinal));
+        Layers.Read(project).Select(layer => layer.Folder)
+            // It has only web files.
+            .Where(folder => folder != "Console")
+            .Order(StringComparer.Ordinal));
 
     [Theory, InlineData("src/StateMachine"), InlineData("src/Consensus"), InlineData("src/Node")]
     public void Folder_uses_only_those_above_it_in_the_table(string project)

@@ -2,22 +2,51 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Tests.Architecture;
 
-/// <summary>The first-level folders of a project: their order in docs/ARCHITECTURE.md, and which types they take from each other.</summary>
+/// <summary>
+/// The layers of a project: their order, and which types they use of each other. docs/ARCHITECTURE.md lists the
+/// first-level folders. A folder whose README.md has a table is divided into the layers of that table.
+/// </summary>
 internal static partial class Layers
 {
-    /// <summary>The rows of a project's table, in order.</summary>
-    public static List<(string Folder, bool UsesAspNetCore)> Read(string project) =>
-    [
-        .. File.ReadLines(Path.Combine(Repository.Root, "docs/ARCHITECTURE.md"))
+    private static readonly HashSet<string> _ofNode = [.. Read("src/Node").Select(layer => layer.Folder)];
+
+    /// <summary>The layers of a project, from the lowest to the highest.</summary>
+    public static List<(string Folder, bool UsesAspNetCore)> Read(string project)
+    {
+        var section = File.ReadLines(Path.Combine(Repository.Root, "docs/ARCHITECTURE.md"))
             .SkipWhile(line => line != $"### `{project}`")
             .Skip(1)
-            .TakeWhile(line => !line.StartsWith('#'))
-            .Where(line => line.StartsWith("| `", StringComparison.Ordinal))
-            .Select(line => (line.Split('`')[1], line.EndsWith("| yes |", StringComparison.Ordinal))),
-    ];
+            .TakeWhile(line => !line.StartsWith('#'));
+        var layers = new List<(string Folder, bool UsesAspNetCore)>();
+        foreach (var top in Rows(section))
+        {
+            var readme = Path.Combine(Repository.Root, project, top.Folder, "README.md");
+            var inner = Rows(File.Exists(readme) ? File.ReadLines(readme) : [])
+                .ConvertAll(row => ($"{top.Folder}/{row.Folder}", row.UsesAspNetCore));
+            layers.AddRange(inner.Count > 0 ? inner : [top]);
+        }
 
-    /// <summary>The folder below <c>src/PROJECT</c>; a dot for a file that lies directly there.</summary>
-    public static string FolderOf(SourceFile source) => source.Path.Split('/') is [_, _, var folder, _, ..] ? folder : ".";
+        return layers;
+    }
+
+    /// <summary>
+    /// The layer of a file: the innermost listed folder around it, or else its folder below <c>src/PROJECT</c>. It is
+    /// a dot for a file directly in the project.
+    /// </summary>
+    public static string FolderOf(SourceFile source)
+    {
+        var path = source.Path.Split('/');
+        for (var end = path.Length - 1; end > 3 && path[1] == "Node"; end--)
+        {
+            var folder = string.Join('/', path[2..end]);
+            if (_ofNode.Contains(folder))
+            {
+                return folder;
+            }
+        }
+
+        return path.Length > 3 ? path[2] : ".";
+    }
 
     /// <summary>The types of other folders that files name: in a namespace that they see, or behind the name of their namespace.</summary>
     public static IEnumerable<(SourceFile By, string Type, string Folder)> Uses(IReadOnlyList<SourceFile> sources)
@@ -42,6 +71,13 @@ internal static partial class Layers
         from chain in Chain().Matches(source.Code)
         from word in chain.Groups["word"].Captures
         select (source.Code[chain.Index..word.Index], word.Value)).Distinct();
+
+    private static List<(string Folder, bool UsesAspNetCore)> Rows(IEnumerable<string> lines) =>
+    [
+        .. lines
+            .Where(line => line.StartsWith("| `", StringComparison.Ordinal))
+            .Select(line => (line.Split('`')[1], line.EndsWith("| yes |", StringComparison.Ordinal))),
+    ];
 
     private static string NamespaceOf(SourceFile source) => Namespace().Match(source.Code).Groups[1].Value;
 

@@ -1,5 +1,5 @@
 using RaftCluster.Chaos.Flood;
-using RaftCluster.Node.Etcd;
+using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Tests.Node.Http;

@@ -1,9 +1,9 @@
 using RaftCluster.Cli;
 using RaftCluster.Client;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Features.Subscriptions.Webhooks;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Subscriptions.Webhooks;
 
 namespace RaftCluster.Tests.Cli;
 
@@ -55,7 +55,7 @@ public sealed class SubscriptionCommandTests
     public async Task Create_repeats_the_same_and_changes_only_when_asked()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Subscriptions.Pusher = new Node.Subscriptions.TestPusher();
+        node.Subscriptions.Pusher = new Node.Features.Subscriptions.TestPusher();
         string[] create =
             ["create", "paid", "--prefix", "o/", "--from", "0", "--url", "https://a.example", "--header", "X-Key: a"];
         await SayAsync(node, create);

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using RaftCluster.Client;
-using RaftCluster.Node.Backups;
-using RaftCluster.Tests.Node.Backups;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Tests.Node.Core.Backups;
 
 namespace RaftCluster.Tests.Client;
 

@@ -1,5 +1,5 @@
 using RaftCluster.Client;
-using SessionToken = RaftCluster.Node.Consistency.SessionToken;
+using SessionToken = RaftCluster.Node.Core.Consistency.SessionToken;
 
 namespace RaftCluster.Tests.Client;
 

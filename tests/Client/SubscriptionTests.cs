@@ -29,7 +29,7 @@ public sealed class SubscriptionTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        Node.Subscriptions.TestWorker.DateChanges(_node);
+        Node.Features.Subscriptions.TestWorker.DateChanges(_node);
         _client = new(new RaftClusterOptions { Endpoints = [_node.Self.Url], Patience = TimeSpan.FromMinutes(2) });
     }
 

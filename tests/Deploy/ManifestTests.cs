@@ -1,10 +1,10 @@
 using System.Collections;
 using System.Text.RegularExpressions;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Host;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Architecture;
 using YamlDotNet.RepresentationModel;
-using Programs = RaftCluster.Tests.Node.Metrics.PrometheusTools;
+using Programs = RaftCluster.Tests.Node.Operations.Metrics.PrometheusTools;
 
 namespace RaftCluster.Tests.Deploy;
 

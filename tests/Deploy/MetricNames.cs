@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Host;
-using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Operations.Metrics;
 using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Deploy;

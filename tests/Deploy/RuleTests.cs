@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using RaftCluster.Cli;
 using RaftCluster.Tests.Architecture;
-using RaftCluster.Tests.Node.Metrics;
+using RaftCluster.Tests.Node.Operations.Metrics;
 
 namespace RaftCluster.Tests.Deploy;
 

@@ -2,9 +2,9 @@ using System.Collections;
 using System.Text.RegularExpressions;
 using RaftCluster.Cli.Up;
 using RaftCluster.Node;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Architecture;
-using Programs = RaftCluster.Tests.Node.Metrics.PrometheusTools;
+using Programs = RaftCluster.Tests.Node.Operations.Metrics.PrometheusTools;
 
 namespace RaftCluster.Tests.Deploy;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Architecture;
 

@@ -4,7 +4,7 @@ using System.Reflection;
 using System.Text.RegularExpressions;
 using RaftCluster.Cli;
 using RaftCluster.Node;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Tests.Documentation;
 

@@ -1,12 +1,12 @@
 using System.Diagnostics;
 using System.Text.Json;
 using Google.Protobuf;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Etcd.Messages;
-using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Etcd;
+using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.EndToEnd;

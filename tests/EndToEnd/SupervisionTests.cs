@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using ExitCode = RaftCluster.Node.ExitCode;
 

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Client;
 using RaftCluster.Extensions.Caching;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Integrations;

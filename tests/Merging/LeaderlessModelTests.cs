@@ -1,7 +1,7 @@
 using System.Text;
 using CsCheck;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions.Merging;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using CsCheck;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;

@@ -1,7 +1,7 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Writes;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Client;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 

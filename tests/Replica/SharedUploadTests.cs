@@ -1,5 +1,5 @@
-using static RaftCluster.Tests.Node.Http.UploadTests;
-using static RaftCluster.Tests.Node.Sites.TestSites;
+using static RaftCluster.Tests.Node.Features.Devices.UploadTests;
+using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
 
 namespace RaftCluster.Tests.Replica;
 

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Replica;

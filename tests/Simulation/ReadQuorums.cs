@@ -1,6 +1,6 @@
 using System.Numerics;
 using System.Text;
-using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Copies;
 
 namespace RaftCluster.Tests.Simulation;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Storage.Copies;
 

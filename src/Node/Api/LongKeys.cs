@@ -1,4 +1,4 @@
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

@@ -1,7 +1,7 @@
 using System.Text;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leases;
+using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Storage;

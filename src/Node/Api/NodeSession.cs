@@ -1,5 +1,5 @@
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Leases;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

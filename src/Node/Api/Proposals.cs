@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,8 +1,8 @@
-using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Routing;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

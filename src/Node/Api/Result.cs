@@ -1,9 +1,9 @@
-using RaftCluster.Node.Backups;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Membership;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;

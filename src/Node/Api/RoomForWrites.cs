@@ -1,6 +1,6 @@
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Space;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Space;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Changes;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Http.Listening;
 
 namespace RaftCluster.Node.Host;

@@ -1,7 +1,7 @@
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
-using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Operations.Supervision;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;

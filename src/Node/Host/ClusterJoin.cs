@@ -1,7 +1,7 @@
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Faults;
-using RaftCluster.Node.Membership;
+using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Host;

@@ -2,11 +2,11 @@ using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Listening;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Host;
 

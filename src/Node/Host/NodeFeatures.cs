@@ -1,9 +1,9 @@
-using RaftCluster.Node.Etcd;
+using RaftCluster.Node.Features.Devices;
+using RaftCluster.Node.Features.Documents;
+using RaftCluster.Node.Features.Etcd;
+using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Http;
-using RaftCluster.Node.Http.Documents;
-using RaftCluster.Node.Http.Subscriptions;
-using RaftCluster.Node.Http.Uploads;
-using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Host;
 

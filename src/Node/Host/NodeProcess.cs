@@ -1,11 +1,11 @@
 using System.Globalization;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Faults;
-using RaftCluster.Node.Logging;
-using RaftCluster.Node.Security;
-using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Operations.Diagnosis;
+using RaftCluster.Node.Operations.Supervision;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Platform.Logging;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;

@@ -3,10 +3,10 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Http.Listening;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Connections;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Host;
 

@@ -1,7 +1,7 @@
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Faults;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
 
 namespace RaftCluster.Node.Host;
 

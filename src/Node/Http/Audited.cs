@@ -3,9 +3,9 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Auditing;
-using RaftCluster.Node.Faults;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;

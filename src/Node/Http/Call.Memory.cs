@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http;
 

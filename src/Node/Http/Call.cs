@@ -5,10 +5,10 @@ using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Routing;
-using RaftCluster.Node.Rpc;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

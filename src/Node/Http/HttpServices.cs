@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Http;
 

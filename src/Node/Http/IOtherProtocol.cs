@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Rpc;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Connections;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Rpc;
+using RaftCluster.Node.Platform.Rpc;
 
 namespace RaftCluster.Node.Http;
 

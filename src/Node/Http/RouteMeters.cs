@@ -1,4 +1,4 @@
-using RaftCluster.Node.Metrics;
+using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
@@ -10,7 +11,6 @@ using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Http.WebConsole;
-using RaftCluster.Node.Tables;
 using static RaftCluster.Node.Http.RouteVerb;
 
 namespace RaftCluster.Node.Http;
@@ -271,7 +271,7 @@ internal static class Routes
             return call.Api.Etcd.AnswerAsync(call, path);
         }
 
-        var hint = Configuration.NearestName.Hint(path, With(call.Api.Features).Select(route => route.Path));
+        var hint = Platform.Configuration.NearestName.Hint(path, With(call.Api.Features).Select(route => route.Path));
         return call.RefuseAsync(
             new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path"));
     }

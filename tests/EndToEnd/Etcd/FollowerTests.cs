@@ -1,7 +1,7 @@
 using Google.Protobuf;
-using RaftCluster.Node.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Etcd;
+using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 

@@ -1,9 +1,9 @@
 using Google.Protobuf;
-using RaftCluster.Node.Etcd;
-using RaftCluster.Node.Etcd.Messages;
-using RaftCluster.Node.Etcd.Wire;
+using RaftCluster.Node.Features.Etcd;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Etcd;
+using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 

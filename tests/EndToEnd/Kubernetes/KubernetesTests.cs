@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Etcd;
+using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.EndToEnd.Kubernetes;

@@ -4,7 +4,7 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Metrics;
+using RaftCluster.Tests.Node.Operations.Metrics;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 

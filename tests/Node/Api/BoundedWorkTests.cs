@@ -1,11 +1,11 @@
 using Google.Protobuf;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Etcd.Messages;
-using RaftCluster.Node.Etcd.Rows;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Security;
-using static RaftCluster.Tests.Node.Security.GuardedNode;
+using RaftCluster.Tests.Node.Platform.Security;
+using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 
 namespace RaftCluster.Tests.Node.Api;
 

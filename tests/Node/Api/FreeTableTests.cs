@@ -1,4 +1,4 @@
-using static RaftCluster.Tests.Node.Security.GuardedNode;
+using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 
 namespace RaftCluster.Tests.Node.Api;
 

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Tests.Node.Api;
 

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Routing;
+using RaftCluster.Node.Core.Routing;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
-using RaftCluster.Tests.Node.Leases;
+using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Consensus;
 

@@ -1,11 +1,10 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Auditing;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Host;
-using RaftCluster.Node.Http;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http;

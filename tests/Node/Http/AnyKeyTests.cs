@@ -1,8 +1,8 @@
 using System.Text.Json;
 using Google.Protobuf;
-using RaftCluster.Node.Etcd.Messages;
-using RaftCluster.Node.Rpc;
-using RaftCluster.Tests.Node.Etcd;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.Node.Http;
 

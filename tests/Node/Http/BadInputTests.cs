@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Tests.Node.Http;
 

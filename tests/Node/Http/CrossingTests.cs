@@ -1,11 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Cli;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Cli;
-using RaftCluster.Tests.Node.Space;
+using RaftCluster.Tests.Node.Platform.Space;
 using RaftCluster.Tests.StateMachine;
-using static RaftCluster.Tests.Node.Sites.TestSites;
+using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,11 +1,11 @@
 using Microsoft.AspNetCore.Http;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Budgets;
-using RaftCluster.Tests.Node.Subscriptions;
+using RaftCluster.Tests.Node.Features.Subscriptions;
+using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,8 +1,8 @@
 using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Tests.Node.Space;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Tests.Node.Platform.Space;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -106,7 +106,7 @@ public sealed class DescribedAnswerTests
         const string Path = "/v1/subscriptions/s";
         await using var node = await ApiTour.StartAsync();
         node.Consensus.EntryTime = () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 1000;
-        node.Subscriptions.Pusher = new Subscriptions.TestPusher();
+        node.Subscriptions.Pusher = new Features.Subscriptions.TestPusher();
         await CheckAsync(
             node, new("201", "PUT", "/v1/subscriptions/p", """{"prefix":"p","push":{"url":"https://a.example"}}"""));
         node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
@@ -114,7 +114,7 @@ public sealed class DescribedAnswerTests
         await node.PutAsync($"%ff?lease={long.MaxValue}", "1");
         await node.PutAsync("b", "1");
         await node.PutAsync("b", "2");
-        await Subscriptions.TestWorker.FailAsync(
+        await Features.Subscriptions.TestWorker.FailAsync(
             node, new((await CheckAsync(node, new("200", "POST", $"{Path}/take?wait=1m"))).Json));
         await CheckAsync(node, new("200", "GET", $"{Path}/dead?limit=1"));
         await CheckAsync(node, new("200", "POST", "/v1/compact", $$"""{"revision":{{node.Store.Applied.Revision}}}"""));

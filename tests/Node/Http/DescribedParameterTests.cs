@@ -43,7 +43,9 @@ public sealed class DescribedParameterTests
     /// <summary>Every name that a handler takes from a query: a literal, or a constant of the same file.</summary>
     private static IEnumerable<string> NamesInSources()
     {
-        foreach (var source in Repository.Sources("src/Node/Http"))
+        var handlers = Repository.Sources("src/Node")
+            .Where(source => source.Path.Contains("/Http/", StringComparison.Ordinal));
+        foreach (var source in handlers)
         {
             foreach (Match call in Regex.Matches(source.Text, @"[Qq]uery\s*\.(?:Has|Take(?!Each)\w*)\(([^,)]+)"))
             {

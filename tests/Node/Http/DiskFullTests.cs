@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Tests.Node.Space;
+using RaftCluster.Tests.Node.Platform.Space;
 
 namespace RaftCluster.Tests.Node.Http;
 

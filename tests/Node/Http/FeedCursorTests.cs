@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Feeds;
 

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Leases;
+using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Http;
 

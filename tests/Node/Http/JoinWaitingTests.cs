@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Host;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using RaftCluster.Node.Leases;
+using RaftCluster.Node.Core.Leases;
 using static RaftCluster.Tests.Node.Http.LockCalls;
 
 namespace RaftCluster.Tests.Node.Http;

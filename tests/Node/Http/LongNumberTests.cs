@@ -1,5 +1,5 @@
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Sites;
+using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -2,12 +2,12 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Conflicts;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Budgets;
+using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http;
 

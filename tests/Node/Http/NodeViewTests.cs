@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Operations.Diagnosis;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,9 +1,9 @@
 using System.Text.Json;
 using Google.Protobuf;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Etcd;
+using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.Node.Http;
 

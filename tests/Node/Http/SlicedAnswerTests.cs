@@ -1,8 +1,8 @@
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Budgets;
+using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http;
 

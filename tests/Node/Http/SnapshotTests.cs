@@ -1,6 +1,6 @@
 using System.Net;
 using System.Security.Cryptography;
-using RaftCluster.Node.Backups;
+using RaftCluster.Node.Core.Backups;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -119,7 +119,7 @@ public sealed class SnapshotTests
         Assert.False((await node.GetAsync("/v1/cluster")).Json.TryGetProperty("backup", out _));
         node.Backups.Report = new BackupReport(
             "/backups",
-            new BackupFolderFile("/backups/b.raftbackup", Backups.BackupFiles.Header with { Revision = 7 }, 99),
+            new BackupFolderFile("/backups/b.raftbackup", Core.Backups.BackupFiles.Header with { Revision = 7 }, 99),
             DateTimeOffset.UnixEpoch,
             "no room");
         var backup = (await node.GetAsync("/v1/cluster")).Json.GetProperty("backup");

@@ -4,24 +4,24 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Auditing;
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Changes;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Writes;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Diagnosis;
-using RaftCluster.Node.Documents;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Features.Documents;
+using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Host;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Leases;
-using RaftCluster.Node.Security;
-using RaftCluster.Node.Space;
-using RaftCluster.Node.Subscriptions;
+using RaftCluster.Node.Operations.Diagnosis;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
+using RaftCluster.Node.Platform.Space;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Retention;
+using RaftCluster.Tests.Node.Operations.Retention;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -60,7 +60,7 @@ internal sealed class TestNode : IAsyncDisposable
     public static History History { get; } = new(ClusterId, 1);
 
     /// <summary>The warnings of its API.</summary>
-    public Security.LogLines Logged { get; private init; } = null!;
+    public Platform.Security.LogLines Logged { get; private init; } = null!;
 
     public BackupSource Backups { get; private init; } = null!;
 
@@ -148,7 +148,7 @@ internal sealed class TestNode : IAsyncDisposable
             LeaderlessOptions.Of(options, folder.Path, space) with { Log = new PlacementLog(consensus) },
             new OnlyHolder(self.Id), store, TimeProvider.System, NullLogger.Instance);
         backups.GatherCopies = leaderless.GatherAsync;
-        var logged = new Security.LogLines();
+        var logged = new Platform.Security.LogLines();
         var server = await NodeHost.StartApiAsync(
             options, history ?? History, consensus, store, leases, backups, () => node?.NotWritable, logged.Factory,
             TimeProvider.System, space, diagnosis,

@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.Http;
 /// <summary>The files of the web console: all there, as what they are, and nothing else.</summary>
 public sealed partial class WebConsoleTests
 {
-    private const string Source = "src/Node/Http/WebConsole/site";
+    private const string Source = "src/Node/Console/site";
 
     [Theory]
     [InlineData("/ui", "text/html; charset=utf-8")]

@@ -1,9 +1,9 @@
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.LogTool;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Log;

@@ -1,11 +1,11 @@
 using System.Net.WebSockets;
 using System.Text;
-using RaftCluster.Node.Leases;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Budgets;
-using RaftCluster.Tests.Node.Documents;
-using RaftCluster.Tests.Node.Security;
-using static RaftCluster.Tests.Node.Security.GuardedNode;
+using RaftCluster.Tests.Node.Features.Documents;
+using RaftCluster.Tests.Node.Platform.Budgets;
+using RaftCluster.Tests.Node.Platform.Security;
+using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 
 namespace RaftCluster.Tests.Node.Tasks;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using RaftCluster.Node;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Host;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Simulation.Sites;

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Retention;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Operations.Retention;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation.Sites;

@@ -1,11 +1,11 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
-using RaftCluster.Node.Leases;
-using RaftCluster.Node.Retention;
+using RaftCluster.Node.Operations.Retention;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Simulation.Sites;

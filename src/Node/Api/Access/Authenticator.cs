@@ -2,8 +2,8 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

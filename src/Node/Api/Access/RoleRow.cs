@@ -59,7 +59,7 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
         .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key)));
 
     /// <summary>Serializes the role for its row.</summary>
-    public byte[] ToJson() => Tables.JsonText.Write(json =>
+    public byte[] ToJson() => Core.Tables.JsonText.Write(json =>
     {
         json.WriteStartObject();
         json.WriteStartArray("permissions");

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Api;
 

@@ -88,7 +88,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     }
 
     /// <summary>Serializes the token for its row.</summary>
-    public byte[] ToJson() => Tables.JsonText.Write(json =>
+    public byte[] ToJson() => Core.Tables.JsonText.Write(json =>
     {
         json.WriteStartObject();
         WriteMembers(json);

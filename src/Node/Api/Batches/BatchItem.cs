@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text.Json;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;

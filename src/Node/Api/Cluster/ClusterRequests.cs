@@ -1,6 +1,6 @@
 using System.Globalization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Membership;
+using RaftCluster.Node.Core.Membership;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Membership;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Api;
 

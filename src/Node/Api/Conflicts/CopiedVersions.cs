@@ -1,7 +1,7 @@
 using System.Globalization;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Api;
 

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;

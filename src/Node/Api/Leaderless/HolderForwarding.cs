@@ -1,6 +1,6 @@
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Routing;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;

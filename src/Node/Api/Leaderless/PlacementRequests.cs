@@ -1,7 +1,7 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage.Copies;
 

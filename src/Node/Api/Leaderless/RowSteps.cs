@@ -1,7 +1,7 @@
 using System.Text.Json;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions.Merging;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;

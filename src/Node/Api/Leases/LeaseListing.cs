@@ -1,4 +1,4 @@
-using RaftCluster.Node.Leases;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leases;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 

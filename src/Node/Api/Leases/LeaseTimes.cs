@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Api;
 

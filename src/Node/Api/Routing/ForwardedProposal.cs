@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Routing;
+using RaftCluster.Node.Core.Routing;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Routing;
+using RaftCluster.Node.Core.Routing;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Api;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

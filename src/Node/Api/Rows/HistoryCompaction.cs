@@ -1,4 +1,4 @@
-using RaftCluster.Node.Retention;
+using RaftCluster.Node.Operations.Retention;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

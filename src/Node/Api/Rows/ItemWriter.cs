@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.Unicode;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
-using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

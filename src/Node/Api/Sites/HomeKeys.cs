@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
 

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 

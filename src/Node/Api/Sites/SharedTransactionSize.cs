@@ -1,6 +1,6 @@
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Api;
 

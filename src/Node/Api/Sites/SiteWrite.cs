@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

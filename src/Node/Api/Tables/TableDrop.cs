@@ -1,6 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Api;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

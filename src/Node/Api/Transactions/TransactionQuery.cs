@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

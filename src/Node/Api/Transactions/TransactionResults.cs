@@ -1,4 +1,4 @@
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -1,5 +1,5 @@
 using System.Collections.Frozen;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http.Access;
 

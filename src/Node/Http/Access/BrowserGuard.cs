@@ -1,6 +1,6 @@
 using System.Net;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http.Access;
 

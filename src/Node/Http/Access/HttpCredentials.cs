@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Http.Access;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http.Access;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
@@ -10,7 +10,7 @@ using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

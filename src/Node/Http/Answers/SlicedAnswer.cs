@@ -1,4 +1,4 @@
-using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Http.Transactions;
+using RaftCluster.Node.Platform.Configuration;
 using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Batches;

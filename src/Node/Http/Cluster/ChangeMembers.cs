@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Membership;
+using RaftCluster.Node.Core.Membership;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

@@ -1,7 +1,7 @@
 using System.Text.Json.Serialization;
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Platform.Configuration;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;

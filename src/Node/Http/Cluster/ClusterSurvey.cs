@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Membership;
+using RaftCluster.Node.Core.Membership;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,11 +1,11 @@
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Backups;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Membership;
-using RaftCluster.Node.Space;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Space;
 
 namespace RaftCluster.Node.Http;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using RaftCluster.Node.Supervision;
+using RaftCluster.Node.Operations.Supervision;
 
 namespace RaftCluster.Node.Http;
 

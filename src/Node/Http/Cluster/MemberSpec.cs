@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Membership;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Parameter;
 using static RaftCluster.Node.Http.OpenApi.Schema;

@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Platform.Configuration;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Diagnosis;
 using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.Node.Operations.Diagnosis;
 using static RaftCluster.Node.Http.OpenApi.Parameter;
 using static RaftCluster.Node.Http.OpenApi.ResponseHeaders;
 using static RaftCluster.Node.Http.OpenApi.Schema;

@@ -2,10 +2,10 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Diagnosis;
+using RaftCluster.Node.Operations.Diagnosis;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http;
 
@@ -92,7 +92,7 @@ internal static class NodeView
             : null;
 
     private static OwnCopyBody ReadCopy(
-        HttpServices api, RaftCluster.Node.Leaderless.LeaderlessNode node,
+        HttpServices api, RaftCluster.Node.Replication.Leaderless.LeaderlessNode node,
         IReadOnlyDictionary<string, int> waiting) => new(
         node.Incomplete,
         api.Options.CompareEvery.TotalMilliseconds,
@@ -100,7 +100,7 @@ internal static class NodeView
             peer => new CopyPeerBody(
                 peer.Node, waiting.GetValueOrDefault(peer.Node), Math.Round(peer.Age.TotalMilliseconds)))],
         [.. node.Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)
-            .Select(node.Placement.Report).OfType<RaftCluster.Node.Leaderless.PlacementReport>()
+            .Select(node.Placement.Report).OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>()
             .Select(one => new PlacedBody(
                 one.Table.Name, one.Moving + one.Waiting, one.IsPaused, [.. one.Warnings],
                 one.CountUnavailable(Heard(api))))],

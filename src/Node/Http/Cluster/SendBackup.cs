@@ -1,6 +1,6 @@
 using Microsoft.Net.Http.Headers;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Backups;
+using RaftCluster.Node.Core.Backups;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http;

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Conflicts;

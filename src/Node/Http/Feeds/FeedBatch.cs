@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Changes;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http.Feeds;
 

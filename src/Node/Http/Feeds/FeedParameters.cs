@@ -1,8 +1,8 @@
 using System.Text;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Changes;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Feeds;

@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Changes;
+using RaftCluster.Node.Core.Changes;
 
 namespace RaftCluster.Node.Http.Feeds;
 

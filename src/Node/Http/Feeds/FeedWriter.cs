@@ -4,9 +4,9 @@ using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
-using RaftCluster.Node.Changes;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http.Feeds;
 

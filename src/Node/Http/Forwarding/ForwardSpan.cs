@@ -2,7 +2,7 @@ using System.Diagnostics;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Routing;
+using RaftCluster.Node.Core.Routing;
 
 namespace RaftCluster.Node.Http;
 

@@ -3,12 +3,12 @@ using System.Net.Sockets;
 using System.Net.WebSockets;
 using Microsoft.Extensions.Primitives;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Http.Access;
-using RaftCluster.Node.Routing;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Http;
 

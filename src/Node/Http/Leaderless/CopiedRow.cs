@@ -4,8 +4,8 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Http.Leaderless;
 

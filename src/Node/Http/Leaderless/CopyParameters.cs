@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Leaderless;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Http.Leaderless;
 

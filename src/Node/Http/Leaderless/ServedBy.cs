@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Sites;
-using RaftCluster.Node.Tables;
 
 namespace RaftCluster.Node.Http.Leaderless;
 

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Leaderless;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Http.Leaderless;
 

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Leases;

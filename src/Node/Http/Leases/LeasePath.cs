@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http.Leases;
 

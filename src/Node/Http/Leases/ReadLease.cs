@@ -1,9 +1,9 @@
 using System.Text;
 using System.Text.Unicode;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Leases;

@@ -1,8 +1,8 @@
 using System.Globalization;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http.Leases;
 

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 

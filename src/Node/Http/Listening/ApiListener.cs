@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using RaftCluster.Node.Connections;
-using RaftCluster.Node.Security;
+using RaftCluster.Node.Platform.Connections;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http.Listening;

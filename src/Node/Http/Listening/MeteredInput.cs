@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 

@@ -2,7 +2,7 @@ using System.Net;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 

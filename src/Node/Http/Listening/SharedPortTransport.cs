@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
-using RaftCluster.Node.Connections;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http.Listening;
 

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http.Leases;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;

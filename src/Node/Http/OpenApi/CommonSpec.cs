@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Parameter;

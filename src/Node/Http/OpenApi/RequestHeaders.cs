@@ -1,7 +1,7 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Configuration;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Schema;
 

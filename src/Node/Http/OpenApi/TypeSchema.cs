@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Reflection;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Platform.Configuration;
 using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Microsoft.Net.Http.Headers;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http;
 

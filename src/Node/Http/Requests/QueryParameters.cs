@@ -170,7 +170,7 @@ internal struct QueryParameters
         }
 
         var name = _parameters[0].Name;
-        var hint = Configuration.NearestName.Hint(name, [.. known, .. RequestOptionNames.Parameters.Keys]);
+        var hint = Platform.Configuration.NearestName.Hint(name, [.. known, .. RequestOptionNames.Parameters.Keys]);
         return Problem.Malformed(name, $"'{name}' is no parameter of this resource{hint}");
     }
 

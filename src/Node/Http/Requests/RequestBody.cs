@@ -1,7 +1,7 @@
 using System.Buffers;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Connections;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Primitives;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http;
 

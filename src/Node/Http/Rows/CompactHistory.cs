@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http;
 

@@ -3,8 +3,8 @@ using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consistency;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

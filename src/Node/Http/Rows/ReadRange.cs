@@ -1,6 +1,6 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
 using RaftCluster.Node.Http.Leases;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Globalization;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Leases;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;

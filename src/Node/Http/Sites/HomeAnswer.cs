@@ -113,7 +113,7 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
         try
         {
             return JsonNode.Parse(
-                body, documentOptions: new() { MaxDepth = 2 * Tables.StrictJson.Options.MaxDepth }) as JsonObject;
+                body, documentOptions: new() { MaxDepth = 2 * Core.Tables.StrictJson.Options.MaxDepth }) as JsonObject;
         }
         catch (JsonException)
         {

@@ -2,9 +2,9 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Http.Access;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http.Sites;
 

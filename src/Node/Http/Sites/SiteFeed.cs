@@ -2,8 +2,8 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Net.Http.Headers;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Http.Sites;
 

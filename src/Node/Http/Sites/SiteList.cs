@@ -1,8 +1,8 @@
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Sites;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Sites;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http.Sites;

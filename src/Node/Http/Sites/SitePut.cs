@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http.Sites;
 

@@ -1,6 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http;
 

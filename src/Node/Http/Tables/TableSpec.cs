@@ -1,5 +1,5 @@
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Tables;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 using static RaftCluster.Node.Api.ProblemCode;

@@ -1,9 +1,9 @@
 using System.Buffers;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Budgets;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Sites;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Transactions;

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Configuration;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.ResponseHeaders;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Tests.Node.Leases;
+using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 

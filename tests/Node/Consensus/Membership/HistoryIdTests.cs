@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
-using RaftCluster.Node.Consistency;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;

@@ -1,11 +1,11 @@
 using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Tables;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
-using RaftCluster.Tests.Node.Budgets;
+using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http.Conflicts;
 

@@ -1,0 +1,133 @@
+using System.Globalization;
+using Microsoft.Win32.SafeHandles;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Core.Auditing;
+
+/// <summary>
+/// The file behind <see cref="AuditLog"/>. Each line is synced to disk as it is written. A full file is rotated:
+/// <c>audit.jsonl</c> becomes <c>audit.jsonl.1</c>, that becomes <c>audit.jsonl.2</c>, and so on, and the oldest is
+/// deleted.
+/// </summary>
+/// <param name="path">The file, as a full path.</param>
+/// <param name="size">The size in bytes at which the file is rotated.</param>
+internal sealed class AuditFile(string path, long size) : IDisposable
+{
+    /// <summary>How many rotated files are retained.</summary>
+    public const int Old = 9;
+
+    private SafeFileHandle? _file;
+    private long _end;
+
+    /// <summary>The file.</summary>
+    public string Path => path;
+
+    /// <summary>Opens the file unless it is open. Call it early to detect a bad path before the first write.</summary>
+    /// <exception cref="IOException">It can't be opened.</exception>
+    /// <exception cref="UnauthorizedAccessException">The process lacks the permission.</exception>
+    public void Open()
+    {
+        if (_file is not null)
+        {
+            return;
+        }
+
+        if (Platform.Configuration.MeantFile.Doubt(path) is { } wrong)
+        {
+            throw new IOException(wrong);
+        }
+
+        var folder = System.IO.Path.GetDirectoryName(path)!;
+        Directory.CreateDirectory(folder);
+        var isNew = !File.Exists(path);
+        var how = new FileStreamOptions
+        {
+            Mode = FileMode.OpenOrCreate,
+            Access = FileAccess.Write,
+            Share = FileShare.ReadWrite | FileShare.Delete,
+        };
+        if (!OperatingSystem.IsWindows())
+        {
+            // The file shows who acted from which address, so other users must not read it.
+            how.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
+        }
+
+        using (var made = new FileStream(path, how))
+        {
+            _end = made.Length;
+        }
+
+        if (isNew)
+        {
+            DurableFile.SyncFolder(folder);
+        }
+
+        _file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        if (_end > 0)
+        {
+            Span<byte> last = [0];
+            if (RandomAccess.Read(_file, last, _end - 1) == 1 && last[0] != (byte)'\n')
+            {
+                // A crash or a full disk left an incomplete line. End it, so that the next line is not joined to it.
+                Append("\n"u8);
+            }
+        }
+    }
+
+    /// <summary>Writes a line, and returns when it is on disk.</summary>
+    /// <param name="line">The line, including its newline.</param>
+    /// <exception cref="IOException">The line may not be on disk.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
+    public void Write(ReadOnlySpan<byte> line)
+    {
+        try
+        {
+            Open();
+            if (_end > 0 && _end + line.Length > size)
+            {
+                Rotate();
+                Open();
+            }
+
+            Append(line);
+        }
+        catch
+        {
+            // The file's content is uncertain now. The next write reopens it and checks its end.
+            Dispose();
+            throw;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _file?.Dispose();
+        _file = null;
+    }
+
+    private void Append(ReadOnlySpan<byte> bytes)
+    {
+        RandomAccess.Write(_file!, bytes, _end);
+        FileSync.Sync(_file!, path);
+        _end += bytes.Length;
+    }
+
+    private void Rotate()
+    {
+        Dispose();
+        for (var at = Old - 1; at >= 0; at--)
+        {
+            var from = at == 0 ? path : Numbered(at);
+            if (File.Exists(from))
+            {
+                File.Move(from, Numbered(at + 1), overwrite: true);
+            }
+        }
+
+        DurableFile.SyncFolder(System.IO.Path.GetDirectoryName(path)!);
+    }
+
+    private string Numbered(int at) => string.Create(CultureInfo.InvariantCulture, $"{path}.{at}");
+}

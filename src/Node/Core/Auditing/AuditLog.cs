@@ -1,0 +1,180 @@
+using System.Buffers;
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text.Json;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Auditing;
+
+/// <summary>
+/// Records who requested which administrative action on this node, and its outcome. Each action has one line before it
+/// starts and one after it ends. An action whose first line can't be written is not started, and one without a second
+/// line was interrupted. docs/operate/audit.md describes the lines.
+/// </summary>
+/// <param name="path">The file.</param>
+/// <param name="size">The size in bytes at which the file is rotated.</param>
+/// <param name="node">The node.</param>
+/// <param name="time">The clock.</param>
+internal sealed class AuditLog(string path, long size, string node, TimeProvider time) : IDisposable
+{
+    /// <summary>The default name of the file, which is in the data folder.</summary>
+    public const string FileName = "audit.jsonl";
+
+    private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), size);
+    private readonly SemaphoreSlim _turn = new(1, 1);
+
+    /// <summary>The file.</summary>
+    public string Path => _file.Path;
+
+    /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>
+    public Allowance Refusals { get; } = new(100, TimeSpan.FromSeconds(10), time);
+
+    /// <summary>Limits how often a rejected request without a valid token is recorded.</summary>
+    public Allowance Strangers { get; } = new(20, TimeSpan.FromMinutes(1), time);
+
+    /// <summary>Creates the audit log of a node with these options.</summary>
+    public static AuditLog Of(NodeOptions options, string folder, TimeProvider time) =>
+        new(options.AuditLog ?? System.IO.Path.Combine(folder, FileName), options.AuditSize, options.Node, time);
+
+    /// <summary>Creates the audit log of a data folder that no running node uses.</summary>
+    public static AuditLog Of(string folder, string node) =>
+        new(System.IO.Path.Combine(folder, FileName), NodeOptions.DefaultAuditSize, node, TimeProvider.System);
+
+    /// <summary>Records that an action was requested.</summary>
+    /// <param name="action">The action.</param>
+    /// <returns>The entry to pass to <see cref="EndAsync"/>.</returns>
+    /// <exception cref="IOException">The line can't be written, so the action must not be started.</exception>
+    /// <exception cref="UnauthorizedAccessException">
+    /// The file may not be written, so the action must not be started.
+    /// </exception>
+    public async ValueTask<AuditEntry> BeginAsync(AuditAction action)
+    {
+        var entry = NewEntry(action);
+        await WriteAsync("requested", entry, json => WriteAction(json, action)).ConfigureAwait(false);
+        return entry;
+    }
+
+    /// <summary>Records the outcome of an action.</summary>
+    /// <param name="entry">The entry that <see cref="BeginAsync"/> returned.</param>
+    /// <param name="outcome">
+    /// The outcome: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.
+    /// </param>
+    /// <param name="more">Writes additional properties; null for none.</param>
+    /// <exception cref="IOException">It can't be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
+    public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? more = null) => WriteAsync("outcome", entry, json =>
+    {
+        json.WriteString("outcome", outcome);
+        json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.BegunAt).TotalMilliseconds);
+        more?.Invoke(json);
+    });
+
+    /// <summary>Records a completed action in a single line.</summary>
+    /// <exception cref="IOException">It can't be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
+    public ValueTask NoteAsync(AuditAction action) => WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
+
+    /// <summary>The outcome of an action that took effect.</summary>
+    public const string Applied = "applied";
+
+    /// <summary>The outcome of an action that had no effect.</summary>
+    public const string NotApplied = "not-applied";
+
+    /// <summary>The outcome of an action that may or may not have taken effect.</summary>
+    public const string Unknown = "unknown";
+
+    /// <summary>Whether an exception says that a line can't be written.</summary>
+    public static bool IsFailure(Exception failed) => failed is IOException or UnauthorizedAccessException;
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _file.Dispose();
+        _turn.Dispose();
+    }
+
+    private AuditEntry NewEntry(AuditAction action) =>
+        new(action, RandomNumberGenerator.GetHexString(16, lowercase: true), time.GetTimestamp());
+
+    private static void WriteAction(Utf8JsonWriter json, AuditAction action)
+    {
+        json.WriteStartObject("by");
+        action.By(json);
+        json.WriteEndObject();
+        action.Parameters(json);
+    }
+
+    private async ValueTask WriteAsync(string phase, AuditEntry entry, Action<Utf8JsonWriter> more)
+    {
+        var line = new ArrayBufferWriter<byte>(512);
+        using (var json = new Utf8JsonWriter(line, JsonText.Options))
+        {
+            json.WriteStartObject();
+            json.WriteString("time", time.GetUtcNow().UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture));
+            json.WriteString("phase", phase);
+            json.WriteString("id", entry.Id);
+            json.WriteString("node", node);
+            json.WriteString("action", entry.Action.Name);
+            if (NodeTrace.Current is { } trace)
+            {
+                json.WriteString("trace_id", trace.TraceId.ToHexString());
+            }
+
+            more(json);
+            json.WriteEndObject();
+        }
+
+        line.Write("\n"u8);
+        await _turn.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            _file.Write(line.WrittenSpan);
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+}
+
+/// <summary>An action to record in the audit log.</summary>
+/// <param name="Name">Its name, such as <c>member.add</c>.</param>
+/// <param name="By">Writes the caller's identity as JSON properties.</param>
+/// <param name="Parameters">Writes the action's parameters as JSON properties. They must not include secrets.</param>
+internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Action<Utf8JsonWriter> Parameters)
+{
+    /// <summary>An action that the node takes itself, because of its startup options.</summary>
+    public static AuditAction OfNode(string name, Action<Utf8JsonWriter> parameters) =>
+        new(name, static json => json.WriteString("node", "itself"), parameters);
+
+    /// <summary>An action of the operating system user who runs this process.</summary>
+    public static AuditAction OfUser(string name, Action<Utf8JsonWriter> parameters) => new(
+        name,
+        static json =>
+        {
+            json.WriteString("user", Environment.UserName);
+            json.WriteNumber("pid", Environment.ProcessId);
+        },
+        parameters);
+
+    /// <summary>The start of a node: how it is configured, without secrets.</summary>
+    public static AuditAction Start(NodeOptions options) => OfUser("node.start", json =>
+    {
+        json.WriteString("version", Product.Version);
+        json.WriteStartObject("options");
+        foreach (var (name, value) in options.StatedValues)
+        {
+            json.WriteString(name, ShownOptions.Show(name, value));
+        }
+
+        json.WriteEndObject();
+    });
+}
+
+/// <summary>An action whose start is recorded in the audit log.</summary>
+/// <param name="Action">The action.</param>
+/// <param name="Id">The id that links its two lines.</param>
+/// <param name="BegunAt">When it started, on the log's monotonic clock.</param>
+internal sealed record AuditEntry(AuditAction Action, string Id, long BegunAt);

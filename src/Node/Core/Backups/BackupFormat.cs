@@ -1,0 +1,54 @@
+namespace RaftCluster.Node.Core.Backups;
+
+/// <summary>
+/// The layout of a backup file:
+/// <code>
+/// backup = "RAFTBKUP", format:u32 (1 to 3), header length:u32, header (JSON), SHA-256 of everything before,
+///          part × n, end
+/// part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
+///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of what an increment holds
+///        | 3, length:u32, bytes, SHA-256 of the bytes                           a piece of the rows of tables without a leader
+/// end    = 0, SHA-256 of everything before
+/// </code>
+/// Numbers are little-endian.
+/// </summary>
+internal static class BackupFormat
+{
+    /// <summary>The newest format, which has the rows of tables without a leader in pieces.</summary>
+    public const int Version = 3;
+
+    /// <summary>The format that has those rows as a file.</summary>
+    public const int WithCopiesFile = 2;
+
+    /// <summary>The format without rows of tables without a leader.</summary>
+    public const int Plain = 1;
+
+    public const int HashBytes = 32;
+    public const int FixedBytes = 8 + 4 + 4;
+    public const int MaximumHeader = 64 << 20;
+
+    /// <summary>The maximum length of a piece. The last piece of an increment is shorter.</summary>
+    public const int PieceBytes = 1 << 20;
+
+    public const byte End = 0;
+    public const byte File = 1;
+    public const byte Piece = 2;
+    public const byte CopiesPiece = 3;
+
+    /// <summary>The file extension of backups.</summary>
+    public const string Suffix = ".raftbackup";
+
+    /// <summary>The suffix of a backup that is still being written.</summary>
+    public const string Unfinished = ".part";
+
+    public static ReadOnlySpan<byte> Magic => "RAFTBKUP"u8;
+}
+
+/// <summary>A file is damaged, is not a backup, or is an increment whose base is missing.</summary>
+/// <param name="message">What is wrong, and where, in one line.</param>
+/// <param name="exitCode">One of <see cref="ExitCode"/>: <see cref="ExitCode.Usage"/> when nothing is damaged.</param>
+internal sealed class BackupException(string message, int exitCode = ExitCode.Corrupt) : Exception(message)
+{
+    /// <summary>The exit code for this error.</summary>
+    public int ExitCode => exitCode;
+}

@@ -1,0 +1,180 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Backups;
+
+/// <summary>The JSON header of a backup file, specified in docs/internals/formats/backup.md.</summary>
+internal sealed record BackupHeader
+{
+    /// <summary>A backup that needs no other.</summary>
+    public const string Full = "full";
+
+    /// <summary>
+    /// A backup of the changes since a revision. It is applied on top of a backup that reaches that revision.
+    /// </summary>
+    public const string Increment = "increment";
+
+    /// <summary>The oldest state version that a header records.</summary>
+    public const int FirstStatedVersion = 5;
+
+    /// <summary><see cref="Full"/> or <see cref="Increment"/>.</summary>
+    public required string Kind { get; init; }
+
+    /// <summary>The cluster's name.</summary>
+    public required string Cluster { get; init; }
+
+    /// <summary>The cluster's id: 16 hexadecimal digits.</summary>
+    public required string ClusterId { get; init; }
+
+    /// <summary>The history's epoch.</summary>
+    public required int Epoch { get; init; }
+
+    /// <summary>The node that made it.</summary>
+    public required string Node { get; init; }
+
+    /// <summary>The product's version.</summary>
+    public required string Product { get; init; }
+
+    /// <summary>When it was made, by the node's clock.</summary>
+    public required DateTimeOffset CreatedAt { get; init; }
+
+    /// <summary>For an increment, the base revision. The increment has all later revisions.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? Since { get; init; }
+
+    /// <summary>The revision that the backup reaches.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>The oldest readable revision at that point.</summary>
+    public required long OldestRevision { get; init; }
+
+    /// <summary>The index of the last applied log entry.</summary>
+    public required long Index { get; init; }
+
+    /// <summary>That entry's term.</summary>
+    public required long Term { get; init; }
+
+    /// <summary>The node's term, at least <see cref="Term"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long CurrentTerm { get; init; }
+
+    /// <summary>The state version that its rows need; 0 for one below <see cref="FirstStatedVersion"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int StateVersion { get; init; }
+
+    /// <summary>
+    /// The name of <see cref="CurrentTerm"/> in a file with a <see cref="StateVersion"/>. This makes nodes of 0.2.0
+    /// reject the backup, because they require the old name. Clients of 0.2.0 don't read it, so they can still save the
+    /// backup.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long NodeTerm { get; init; }
+
+    /// <summary>The history's time at that entry, in microseconds since 1970 (UTC).</summary>
+    public required long Time { get; init; }
+
+    /// <summary>The state hash at that entry: 32 hexadecimal digits.</summary>
+    public required string StateHash { get; init; }
+
+    /// <summary>The members at the time of the backup.</summary>
+    public required ImmutableArray<BackupMember> Members { get; init; }
+
+    /// <summary>
+    /// For a full backup, the store's files, in the order in which they follow. In format 2 the last file has the rows
+    /// of tables without a leader.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<BackupFile> Files { get; init; }
+
+    /// <summary>
+    /// The tables without a leader whose rows follow in pieces, each identified by the revision that created it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<long> Leaderless { get; init; }
+
+    /// <summary>Whether etcd's clients have used the cluster.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool EtcdClients { get; init; }
+
+    /// <summary>Whether it has the rows of tables without a leader.</summary>
+    [JsonIgnore]
+    public bool HasCopies => Format > BackupFormat.Plain;
+
+    /// <summary>The oldest format that can represent this backup.</summary>
+    [JsonIgnore]
+    public int Format => this switch
+    {
+        { Leaderless.IsDefault: false } => BackupFormat.Version,
+        _ when !Files.IsDefaultOrEmpty && Files[^1].Name == CopiesFile.Name => BackupFormat.WithCopiesFile,
+        _ => BackupFormat.Plain,
+    };
+
+    /// <summary>Whether it is an increment.</summary>
+    [JsonIgnore]
+    public bool IsIncrement => Kind == Increment;
+
+    /// <summary>The applied position that the backup reaches.</summary>
+    [JsonIgnore]
+    public AppliedPosition Position => new(
+        Index, Term, Revision, UInt128.Parse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), Time);
+
+    /// <summary>Returns the header with a position filled in.</summary>
+    public BackupHeader At(in AppliedPosition position, long oldestRevision) => this with
+    {
+        Revision = position.Revision,
+        OldestRevision = oldestRevision,
+        Index = position.Index,
+        Term = position.Term,
+        CurrentTerm = Math.Max(CurrentTerm, position.Term),
+        Time = position.Time,
+        StateHash = position.StateHash.ToString(),
+    };
+
+    /// <summary>Serializes the header for the file.</summary>
+    public byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(
+        StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
+        BackupJson.Default.BackupHeader);
+
+    /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
+    /// <exception cref="JsonException">The header is invalid.</exception>
+    public static BackupHeader Read(ReadOnlySpan<byte> json)
+    {
+        var header = JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");
+        header = header with { CurrentTerm = Math.Max(header.CurrentTerm, header.NodeTerm), NodeTerm = 0 };
+        return header switch
+        {
+            { StateVersion: > EntryCodec.Format } => throw new JsonException(
+                $"rows of state version {header.StateVersion}; this version applies up to {EntryCodec.Format}"),
+            { Kind: not (Full or Increment) } => throw new JsonException($"a backup of kind '{header.Kind}'"),
+            { IsIncrement: true, Since: null } => throw new JsonException("an increment without 'since'"),
+            { IsIncrement: false, Files.IsDefaultOrEmpty: true } => throw new JsonException("a full backup without files"),
+            { Revision: < 0 } or { Index: < 0 } or { Term: < 0 } or { Epoch: < 1 } or { Members.IsDefaultOrEmpty: true }
+                => throw new JsonException("a position, an epoch or members that no cluster has"),
+            _ when !UInt128.TryParse(header.StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out _)
+                => throw new JsonException("a state hash that is none"),
+            _ => header.Files.IsDefault || header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsPlain(file.Name)) is not { } file
+                ? header
+                : throw new JsonException($"a file named '{file.Name}' of {file.Length} bytes"),
+        };
+    }
+}
+
+/// <summary>A member of the cluster that was backed up.</summary>
+/// <param name="Id">Its name.</param>
+/// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
+/// <param name="Url">The base URL of its HTTP API.</param>
+/// <param name="Peer">Where it listened for the other nodes.</param>
+internal sealed record BackupMember(string Id, string Role, string Url, string Peer);
+
+/// <summary>A file of the store.</summary>
+/// <param name="Name">Its name, without a folder.</param>
+/// <param name="Length">Its length in bytes.</param>
+internal sealed record BackupFile(string Name, long Length);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(BackupHeader))]
+internal sealed partial class BackupJson : JsonSerializerContext;

@@ -1,0 +1,81 @@
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>Which changes a reader wants.</summary>
+internal sealed class ChangeFilter
+{
+    /// <summary>
+    /// The system tables of subscriptions. Their keys begin with a subscription's name, and a piece of a dead letter
+    /// may have 1 MiB.
+    /// </summary>
+    private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.Dead, SystemTables.SubscriptionInfo);
+
+    /// <summary>
+    /// The system tables of sites. Their keys begin with the name of a table or a site, which a prefix matches only by
+    /// accident.
+    /// </summary>
+    private static readonly byte[][] _ofSites = NamesOf(
+        SystemTables.Versions, SystemTables.Sites, SystemTables.Conflicts, SystemTables.Lineages, SystemTables.Staged);
+
+    private readonly byte _operations;
+
+    /// <summary>Creates a filter for the changes that meet all conditions.</summary>
+    /// <param name="table">The rows' table; null for every table.</param>
+    /// <param name="prefix">What their keys begin with; empty for every key.</param>
+    /// <param name="operations">The kinds of change; empty for all.</param>
+    public ChangeFilter(string? table = null, byte[]? prefix = null, params ReadOnlySpan<ChangeOperation> operations)
+    {
+        TableName = table;
+        Table = table is null ? null : Encoding.UTF8.GetBytes(table);
+        Prefix = prefix ?? [];
+        foreach (var operation in operations)
+        {
+            _operations |= BitOf(operation);
+        }
+
+        _operations = _operations == 0 ? byte.MaxValue : _operations;
+    }
+
+    /// <summary>The rows' table; null for every table.</summary>
+    public string? TableName { get; }
+
+    /// <summary>The table's name in UTF-8.</summary>
+    public byte[]? Table { get; }
+
+    /// <summary>What the keys begin with.</summary>
+    public byte[] Prefix { get; }
+
+    /// <summary>Whether rows of a table are wanted.</summary>
+    public bool WantsTable(ReadOnlySpan<byte> table) =>
+        Table is null ? table is not [(byte)'$', ..] || !IsHidden(table) : table.SequenceEqual(Table);
+
+    /// <summary>Whether a change is wanted.</summary>
+    public bool Wants(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
+        Wants(operation) && WantsTable(table) && key.StartsWith(Prefix);
+
+    /// <summary>Whether a change of this kind is wanted, if its row is.</summary>
+    public bool Wants(ChangeOperation operation) => (_operations & BitOf(operation)) != 0;
+
+    /// <summary>Whether a system table is left out of "every table".</summary>
+    private bool IsHidden(ReadOnlySpan<byte> table) => IsAmong(table, _ofSubscriptions)
+        || (Prefix.Length > 0 && IsAmong(table, _ofSites));
+
+    private static bool IsAmong(ReadOnlySpan<byte> table, byte[][] names)
+    {
+        foreach (var name in names)
+        {
+            if (table.SequenceEqual(name))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static byte[][] NamesOf(params string[] tables) => Array.ConvertAll(tables, Encoding.UTF8.GetBytes);
+
+    private static byte BitOf(ChangeOperation operation) => (byte)(1 << (int)operation);
+}

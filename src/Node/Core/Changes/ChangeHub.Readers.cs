@@ -1,0 +1,50 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus.Telemetry;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>Counts the readers, for their limit and for the metrics.</summary>
+internal sealed partial class ChangeHub
+{
+    private readonly ConcurrentDictionary<Feed, byte> _feeds = new();
+    private int _readers;
+
+    /// <summary>How many readers there are, behind or not.</summary>
+    public int Readers => Volatile.Read(ref _readers);
+
+    /// <summary>The readers as they are now, behind or not.</summary>
+    public IEnumerable<Feed> Feeds => _feeds.Keys;
+
+    /// <summary>Readers that were closed since they did not keep up.</summary>
+    public Tally ClosedSlow { get; } = new();
+
+    /// <summary>Readers that were closed since what they needed was dropped from the history.</summary>
+    public Tally ClosedCompacted { get; } = new();
+
+    /// <summary>Readers that were closed since the node stops.</summary>
+    public Tally ClosedStopping { get; } = new();
+
+    /// <summary>Readers that were closed because their token is no longer valid.</summary>
+    public Tally ClosedRefused { get; } = new();
+
+    /// <summary>Registers a reader.</summary>
+    public void Add(Feed feed) => _feeds.TryAdd(feed, 0);
+
+    /// <summary>Unregisters a reader.</summary>
+    public void Remove(Feed feed) => _feeds.TryRemove(feed, out _);
+
+    /// <summary>Counts a reader in; false when there are too many already.</summary>
+    public bool TryEnter()
+    {
+        if (Interlocked.Increment(ref _readers) <= Limits.Readers)
+        {
+            return true;
+        }
+
+        Leave();
+        return false;
+    }
+
+    /// <summary>Counts a reader out.</summary>
+    public void Leave() => Interlocked.Decrement(ref _readers);
+}

@@ -1,0 +1,375 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// Reads the applied changes once for all readers that have reached the end of the change log. For each transaction it
+/// finds the interested readers, renders the event if any needs it, caches it for a while, and wakes only those
+/// readers. It runs as its own task, so the apply loop knows nothing of it.
+/// </summary>
+internal sealed partial class ChangeHub : IAsyncDisposable
+{
+    /// <summary>The maximum number of transactions that are read from one view.</summary>
+    private const int MostInBatch = 512;
+
+    private const long MostBytesInBatch = 1 << 20;
+
+    private readonly IConsensus _consensus;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Lock _gate = new();
+    private readonly Interests _interests = new();
+    private readonly List<Subscriber> _found = [];
+    private readonly List<Subscriber> _touched = [];
+    private readonly RenderedEvent.Maker _maker;
+    private readonly SemaphoreSlim _slices = new(Math.Max(1, Environment.ProcessorCount / 2));
+    private readonly Task _running;
+    private TaskCompletionSource _joined = New();
+
+    // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
+    private bool _rests;
+
+    // Written under the lock. The hub's task reads them without it, because only it writes them unless idle. reached ≤
+    // matched.
+    private long _matched;
+    private long _reached;
+    private long _batch = 1;
+    private long _pass;
+
+    /// <summary>Starts the hub. It does nothing while there is no reader.</summary>
+    /// <param name="consensus">Signals when more is applied.</param>
+    /// <param name="store">The rows and the change log.</param>
+    /// <param name="limits">The limits for readers.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="mark">The suffix of a revision in a cursor, which identifies the history.</param>
+    public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string mark = "")
+    {
+        (_consensus, Store, Limits, Time, Mark) = (consensus, store, limits, time, mark);
+        _maker = new RenderedEvent.Maker(mark, Tables);
+        Recent = new RecentEvents(limits.RecentBytes);
+        Dropped = new DroppedHistory(this);
+
+        // After an exception its buffer may miss changes, and nothing more may be served from it.
+        _running = BackgroundTasks.RunAsync(
+            "change feed", OnFailure.EndNode, _ => Task.Run(RunAsync, CancellationToken.None), _stop.Token);
+    }
+
+    /// <summary>The rows and the change log.</summary>
+    public IStateMachine Store { get; }
+
+    /// <summary>The limits for readers.</summary>
+    public FeedLimits Limits { get; }
+
+    /// <summary>The clock.</summary>
+    public TimeProvider Time { get; }
+
+    /// <summary>The suffix of a revision in a cursor, which identifies the history.</summary>
+    public string Mark { get; }
+
+    /// <summary>The node's table definitions, by which rows are formatted.</summary>
+    public Definitions Tables { get; } = new();
+
+    /// <summary>The newest events.</summary>
+    public RecentEvents Recent { get; }
+
+    /// <summary>History that was dropped a moment ago, for readers that kept up.</summary>
+    public DroppedHistory Dropped { get; }
+
+    /// <summary>The revision up to which all interested readers have their marks. It never decreases.</summary>
+    public long Reached => Volatile.Read(ref _reached);
+
+    /// <summary>Whether the node stops: all readers are to end.</summary>
+    public bool IsStopping => _stop.IsCancellationRequested;
+
+    /// <summary>
+    /// After this many batches, readers are woken even if there is more, before new events evict those that they must
+    /// read.
+    /// </summary>
+    private long MostBatches => Limits.RecentBytes / 2 / MostBytesInBatch;
+
+    /// <summary>
+    /// Waits for a permit to read a slice from the store. The permits limit the readers that are behind, so that they
+    /// never take all processors from the writers.
+    /// </summary>
+    public async ValueTask<Turn> TakeTurnAsync(CancellationToken cancellation)
+    {
+        await _slices.WaitAsync(cancellation);
+        return new Turn(_slices);
+    }
+
+    /// <summary>Registers a reader, which is notified of relevant revisions from now on.</summary>
+    /// <param name="reader">
+    /// The reader. Its <see cref="Subscriber.Start"/> is set to the first revision that the hub covers.
+    /// </param>
+    /// <param name="next">The first revision that it has not seen.</param>
+    public void Join(Subscriber reader, long next)
+    {
+        lock (_gate)
+        {
+            if (_rests)
+            {
+                // Changes that were applied while the hub was idle are read from the store.
+                Restart(Store.Applied.Revision);
+                _rests = false;
+                _joined.TrySetResult();
+            }
+
+            reader.Begin(Math.Max(next, _matched + 1));
+            _interests.Add(reader);
+        }
+    }
+
+    /// <summary>Unregisters a reader.</summary>
+    public void Part(Subscriber reader)
+    {
+        lock (_gate)
+        {
+            _interests.Remove(reader);
+        }
+    }
+
+    /// <summary>Asks all readers to end.</summary>
+    public void Stop()
+    {
+        _stop.Cancel();
+        Subscriber[] all;
+        lock (_gate)
+        {
+            all = [.. _interests.All];
+        }
+
+        foreach (var reader in all)
+        {
+            reader.Wake();
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        Stop();
+        await _running;
+        Dropped.Dispose();
+        _maker.Dispose();
+        _slices.Dispose();
+        _stop.Dispose();
+    }
+
+    private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private async Task RunAsync()
+    {
+        try
+        {
+            var (rests, ended) = (new Gathering(), Time.GetTimestamp());
+            while (true)
+            {
+                await SomebodyAsync().WaitAsync(_stop.Token);
+                await _consensus.WaitForRevisionAsync(_matched + 1, _stop.Token);
+                var begun = Time.GetTimestamp();
+                var hasMore = Pass();
+                for (var passes = 1; hasMore && passes < MostBatches; passes++)
+                {
+                    // A reader that this batch concerns may be concerned by the next one too, so wake it once for both.
+                    hasMore = Pass();
+                }
+
+                // Do not pause while there is more to read, because that would delay the readers that keep up.
+                WakeTouched();
+                var gathering = hasMore ? TimeSpan.Zero : rests.Next(Time.GetElapsedTime(begun), Time.GetElapsedTime(ended, begun));
+                ended = Time.GetTimestamp();
+                if (gathering > TimeSpan.Zero)
+                {
+                    await Task.Delay(gathering, Time, _stop.Token);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (_stop.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+        catch (StorageException failed)
+        {
+            // The store must serve nothing more, and the next start must know of the failure, or it would fail here
+            // again.
+            _consensus.Fail(failed);
+        }
+    }
+
+    /// <summary>Completes when there is a reader.</summary>
+    private Task SomebodyAsync()
+    {
+        lock (_gate)
+        {
+            if (_interests.Count > 0)
+            {
+                return Task.CompletedTask;
+            }
+
+            _rests = true;
+            _joined = New();
+            return _joined.Task;
+        }
+    }
+
+    /// <summary>Reads a batch, and marks the readers that it concerns.</summary>
+    /// <returns>Whether there is more already.</returns>
+    private bool Pass()
+    {
+        bool hasMore;
+        using (var view = Dropped.Read(_matched + 1))
+        {
+            if (!Continues(view))
+            {
+                return true;
+            }
+
+            hasMore = Read(view);
+        }
+
+        Volatile.Write(ref _reached, _matched);
+        return hasMore;
+    }
+
+    private void WakeTouched()
+    {
+        foreach (var reader in _touched)
+        {
+            reader.Wake();
+        }
+
+        _touched.Clear();
+        _batch++;
+    }
+
+    /// <summary>
+    /// Whether the view has the next revision. After a snapshot is installed, it may not. All readers are then reset,
+    /// and each finds out what it has missed.
+    /// </summary>
+    private bool Continues(IRowReader view)
+    {
+        if (_matched + 1 >= view.OldestRevision)
+        {
+            return true;
+        }
+
+        Subscriber[] all;
+        lock (_gate)
+        {
+            all = [.. _interests.All];
+            foreach (var reader in all)
+            {
+                _interests.Remove(reader);
+                reader.Reset();
+            }
+
+            // Restart only now, so that a reader that sees the new end also sees that it was reset.
+            Restart(view.OldestRevision - 1);
+        }
+
+        foreach (var reader in all)
+        {
+            reader.Wake();
+        }
+
+        return false;
+    }
+
+    private bool Read(IRowReader view)
+    {
+        using var walk = view.Changes(new ChangePlace(_matched + 1));
+        var bytes = 0L;
+        for (var count = 0; count < MostInBatch && bytes < MostBytesInBatch; count++)
+        {
+            if (!walk.NextTransaction())
+            {
+                return false;
+            }
+
+            RenderedEvent? rendered = null;
+            if (IsWanted(walk))
+            {
+                walk.Rewind();
+                rendered = _maker.Make(walk) ?? RenderedEvent.TooLarge(_found);
+                bytes += rendered.Length;
+            }
+
+            bytes += walk.Length;
+            Recent.Add(walk.Revision, rendered);
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Marks the readers that the transaction concerns, and returns whether one needs a rendered event. A reader that
+    /// joins later starts with the next transaction.
+    /// </summary>
+    private bool IsWanted(IChangeWalk walk)
+    {
+        _found.Clear();
+        lock (_gate)
+        {
+            while (walk.NextChange())
+            {
+                _interests.Find(walk.Kind, walk.Table, walk.Key, _found);
+                if (_found.Count >= 2 * _interests.Count)
+                {
+                    // A range of many rows finds the same readers again and again.
+                    Unite();
+                    if (_found.Count == _interests.Count)
+                    {
+                        break;
+                    }
+                }
+            }
+
+            Unite();
+            _matched = walk.Revision;
+            foreach (var reader in _found)
+            {
+                reader.Mark(walk.Revision);
+                if (reader.Batch != _batch)
+                {
+                    reader.Batch = _batch;
+                    _touched.Add(reader);
+                }
+            }
+        }
+
+        return _found.Exists(static reader => !reader.ReadsRows);
+    }
+
+    /// <summary>Removes duplicates from the found readers, and readers that start at a later revision.</summary>
+    private void Unite()
+    {
+        var kept = 0;
+        var pass = ++_pass;
+        for (var at = 0; at < _found.Count; at++)
+        {
+            if (_found[at].Pass != pass && _found[at].Start <= _matched + 1)
+            {
+                _found[at].Pass = pass;
+                _found[kept++] = _found[at];
+            }
+        }
+
+        _found.RemoveRange(kept, _found.Count - kept);
+    }
+
+    private void Restart(long reached)
+    {
+        _matched = reached;
+        Volatile.Write(ref _reached, reached);
+        Recent.Restart(reached + 1);
+    }
+
+    /// <summary>A permit to read one slice. Dispose of it when the slice is read.</summary>
+    internal readonly struct Turn(SemaphoreSlim slices) : IDisposable
+    {
+        /// <inheritdoc/>
+        public void Dispose() => slices.Release();
+    }
+}

@@ -1,0 +1,96 @@
+using System.Buffers;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// Writes each change that one reader wants as an event of its own, in Debezium's envelope. It leaves system tables out
+/// unless the reader names one: a sink would make tables of them.
+/// </summary>
+/// <param name="filter">What the reader wants.</param>
+/// <param name="envelope">Writes the envelopes.</param>
+/// <param name="shaper">Reads the rows.</param>
+internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope, RowShaper shaper) : IFeedEvents
+{
+    private const int KeptCapacity = 64 << 10;
+
+    private readonly ChangeJson _json = new();
+    private ArrayBufferWriter<byte> _change = new();
+    private IFeedOutput _output = null!;
+    private long _end;
+
+    // The newest change is held back. Only a transaction's last change gets the cursor, and the next call shows whether
+    // this one is last.
+    private (long Revision, long Time)? _waiting;
+
+    // Some changes of a transaction are written, and there is no memory for the next one.
+    private bool _isCut;
+
+    /// <inheritdoc/>
+    public bool IsInside => _waiting is not null || _isCut;
+
+    /// <inheritdoc/>
+    public bool LacksRoom => _output.LacksRoom;
+
+    /// <inheritdoc/>
+    public bool IsFull => _output.Written >= _end;
+
+    /// <inheritdoc/>
+    public void Begin(IFeedOutput output) => (_output, _end) = (output, output.Written + FeedEvents.SliceBytes);
+
+    /// <inheritdoc/>
+    public bool Take(IChangeWalk change)
+    {
+        if (!Shows(change.Table))
+        {
+            return !IsFull;
+        }
+
+        _isCut = IsInside;
+        WriteWaiting(isLast: false);
+        var (before, after) = shaper.Read(change);
+        if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
+        {
+            return false;
+        }
+
+        _json.WriteChange(_change, change, (before, after));
+        (_waiting, _isCut, _output.Held) = ((change.Revision, change.Time), false, _change.WrittenCount);
+        return !IsFull;
+    }
+
+    /// <summary>Writes a row's state at a position.</summary>
+    public void WriteRow(ReadOnlySpan<byte> table, Row row, AppliedPosition position)
+    {
+        if (Shows(table))
+        {
+            _json.WriteRow(_change, table, row);
+            _waiting = (position.Revision, position.Time);
+            WriteWaiting(isLast: false);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void EndTransaction() => WriteWaiting(isLast: true);
+
+    /// <inheritdoc/>
+    public void Dispose() => _json.Dispose();
+
+    private bool Shows(ReadOnlySpan<byte> table) => filter.Table is not null || table is not [(byte)'$', ..];
+
+    private void WriteWaiting(bool isLast)
+    {
+        if (_waiting is not var (revision, time))
+        {
+            return;
+        }
+
+        var parts = EventParts.Read(_change.WrittenSpan);
+        (parts.Revision, parts.Milliseconds) = (revision, time / 1000);
+        envelope.Write(_output.BeginEvent(isLast ? revision : 0), parts);
+        _output.EndEvent();
+        (_waiting, _output.Held) = (null, 0);
+        _change = _change.Capacity > KeptCapacity ? new() : _change;
+        _change.ResetWrittenCount();
+    }
+}

@@ -1,0 +1,153 @@
+using System.Collections.Concurrent;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// Retains the view from before a compaction until the readers that kept up have passed it. Otherwise a node that
+/// applies many entries at once would drop changes before they could be sent. Thread-safe.
+/// </summary>
+internal sealed class DroppedHistory : IDisposable
+{
+    private const int MostViews = 16;
+
+    /// <summary>
+    /// How long a view is retained at most, because it pins disk space. A slower reader gets "compacted".
+    /// </summary>
+    private static readonly TimeSpan _longest = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(50);
+
+    private readonly ChangeHub _hub;
+    private readonly ConcurrentDictionary<ChangeCursor, byte> _cursors = new();
+    private readonly Lock _gate = new();
+    private readonly Queue<(IHeldView View, long Since)> _views = new();
+    private readonly ITimer _timer;
+    private bool _isDisposed;
+
+    /// <param name="hub">The hub, whose store calls this from now on.</param>
+    public DroppedHistory(ChangeHub hub)
+    {
+        _hub = hub;
+        _timer = hub.Time.CreateTimer(
+            static self => ((DroppedHistory)self!).Release(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        hub.Store.DroppingHistory = Hold;
+    }
+
+    /// <summary>Whether the disk space is needed at once.</summary>
+    public Func<bool>? IsDiskLow { get; set; }
+
+    /// <summary>Registers a reader that has reached the end of the change log.</summary>
+    public void Add(ChangeCursor cursor) => _cursors.TryAdd(cursor, 0);
+
+    /// <summary>Unregisters a reader.</summary>
+    public void Remove(ChangeCursor cursor) => _cursors.TryRemove(cursor, out _);
+
+    /// <summary>
+    /// Opens the newest view, or an earlier one that still has a revision which the newest has dropped.
+    /// </summary>
+    public IRowReader Read(long revision)
+    {
+        var newest = _hub.Store.Read();
+
+        // For the oldest revision itself, the rows from before its changes may be gone.
+        if (revision > newest.OldestRevision)
+        {
+            return newest;
+        }
+
+        lock (_gate)
+        {
+            foreach (var (view, _) in _views)
+            {
+                if (view.OldestRevision <= revision && revision <= view.Revision)
+                {
+                    newest.Dispose();
+                    return view.Read();
+                }
+            }
+        }
+
+        return newest;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _hub.Store.DroppingHistory = null;
+        lock (_gate)
+        {
+            _isDisposed = true;
+            _timer.Dispose();
+            while (_views.TryDequeue(out var held))
+            {
+                held.View.Dispose();
+            }
+        }
+    }
+
+    private void Hold(IHeldView view)
+    {
+        lock (_gate)
+        {
+            if (_isDisposed || _cursors.IsEmpty || _views.Count == MostViews)
+            {
+                view.Dispose();
+                return;
+            }
+
+            _views.Enqueue((view, _hub.Time.GetTimestamp()));
+            if (_views.Count == 1)
+            {
+                _timer.Change(_period, Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+
+    private void Release()
+    {
+        while (true)
+        {
+            (IHeldView View, long Since) oldest;
+            lock (_gate)
+            {
+                if (!_views.TryPeek(out oldest))
+                {
+                    return;
+                }
+            }
+
+            // Check outside the lock, which the apply thread takes too.
+            var isNeeded = IsNeeded(oldest.View.Revision, oldest.Since);
+            lock (_gate)
+            {
+                if (_isDisposed)
+                {
+                    return;
+                }
+
+                if (isNeeded)
+                {
+                    _timer.Change(_period, Timeout.InfiniteTimeSpan);
+                    return;
+                }
+
+                _views.Dequeue().View.Dispose();
+                if (_views.Count == 0)
+                {
+                    return;
+                }
+            }
+        }
+    }
+
+    private bool IsNeeded(long revision, long since)
+    {
+        if (_cursors.IsEmpty || _hub.Time.GetElapsedTime(since) >= _longest || IsDiskLow?.Invoke() == true)
+        {
+            return false;
+        }
+
+        return _hub.Reached < revision || _cursors.Any(cursor => !cursor.Key.HasPassed(revision));
+    }
+}

@@ -1,0 +1,120 @@
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>The phase of a reader of the change feed.</summary>
+internal enum FeedPlace
+{
+    /// <summary>It is being sent the initial rows.</summary>
+    InRows,
+
+    /// <summary>It is catching up from the change log.</summary>
+    Behind,
+
+    /// <summary>It has caught up, and is notified of new changes.</summary>
+    AtEnd,
+}
+
+/// <summary>
+/// One client's change feed: first all rows if it wants them, then the changes as events. It connects a
+/// <see cref="ChangeCursor"/> to an event writer. Not thread-safe.
+/// </summary>
+internal sealed class Feed : IDisposable
+{
+    private readonly ChangeHub _hub;
+    private readonly ChangeCursor _cursor;
+    private readonly IFeedEvents _events;
+    private SnapshotRows? _rows;
+    private long _oldestOfRows;
+
+    private Feed(ChangeHub hub, ChangeFilter filter, long next, bool withRows, DebeziumJson? envelope)
+    {
+        var shaper = new RowShaper(hub.Tables);
+        var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
+        (_hub, _rows) = (hub, withRows ? new SnapshotRows(filter, shaper, enveloped) : null);
+        _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
+        _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver);
+        hub.Add(this);
+    }
+
+    /// <summary>
+    /// The first revision that was not processed yet, from which another node can resume. It is 0 while the rows are
+    /// being sent, when resuming is impossible.
+    /// </summary>
+    public long Next => _cursor.Next;
+
+    /// <summary>Whether an event is partly written. Nothing else may be written in its middle.</summary>
+    public bool IsInside => _events.IsInside;
+
+    /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
+    public FeedPlace Where => Next == 0 ? FeedPlace.InRows : _cursor.IsLive ? FeedPlace.AtEnd : FeedPlace.Behind;
+
+    /// <summary>The first relevant revision that it has not processed, for metrics.</summary>
+    /// <param name="applied">The newest revision.</param>
+    /// <returns>The revision after <paramref name="applied"/> when there is none.</returns>
+    public long FirstUnseen(long applied) => Where switch
+    {
+        FeedPlace.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
+        FeedPlace.AtEnd when _cursor.FirstMarked is var first =>
+            first == 0 ? applied + 1 : Math.Min(first, applied + 1),
+        _ => Math.Min(Next, applied + 1),
+    };
+
+    /// <summary>The revision that must be retained for it to continue.</summary>
+    public long Needed => _rows?.Revision ?? Next;
+
+    /// <summary>The oldest retained revision, after <see cref="FeedStep.Compacted"/>.</summary>
+    public long OldestRevision => _rows is null ? _cursor.OldestRevision : _oldestOfRows;
+
+    /// <summary>Begins at a revision, which may be in the future.</summary>
+    public static Feed From(ChangeHub hub, ChangeFilter filter, long revision, DebeziumJson? envelope = null) =>
+        new(hub, filter, revision, withRows: false, envelope);
+
+    /// <summary>Begins with every row as it is now.</summary>
+    public static Feed FromRows(ChangeHub hub, ChangeFilter filter, DebeziumJson? envelope = null) =>
+        new(hub, filter, next: 0, withRows: true, envelope);
+
+    /// <summary>Writes some events.</summary>
+    /// <param name="output">The output.</param>
+    /// <param name="cancellation">Cancelled when the reader is gone.</param>
+    public ValueTask<FeedStep> ReadAsync(IFeedOutput output, CancellationToken cancellation)
+    {
+        _events.Begin(output);
+        return _rows is null ? _cursor.ReadAsync(_events, cancellation) : ReadRowsAsync(output, _rows, cancellation);
+    }
+
+    /// <summary>Waits until there may be more, or until <see cref="Wake"/>.</summary>
+    public ValueTask WaitAsync() => _cursor.WaitAsync();
+
+    /// <summary>Ends the wait. Safe from any thread.</summary>
+    public void Wake() => _cursor.Wake();
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _hub.Remove(this);
+        _cursor.Dispose();
+        _events.Dispose();
+        _rows?.Dispose();
+    }
+
+    private async ValueTask<FeedStep> ReadRowsAsync(
+        IFeedOutput output, SnapshotRows rows, CancellationToken cancellation)
+    {
+        await Task.Yield();
+        using var turn = await _hub.TakeTurnAsync(cancellation);
+        using var view = _hub.Store.Read();
+        if (!rows.Begin(view))
+        {
+            _oldestOfRows = view.OldestRevision;
+            return FeedStep.Compacted;
+        }
+
+        if (rows.Write(output, view, FeedEvents.SliceBytes))
+        {
+            _cursor.MoveTo(rows.Revision + 1);
+            rows.Dispose();
+            _rows = null;
+        }
+
+        return FeedStep.More;
+    }
+}

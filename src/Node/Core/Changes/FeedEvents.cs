@@ -1,0 +1,75 @@
+using System.Buffers;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// Writes the changes that one reader wants as events. A slice may end in the middle of an event: a range delete of a
+/// million rows is sent as it is read.
+/// </summary>
+/// <param name="filter">What the reader wants.</param>
+/// <param name="shaper">Reads the rows.</param>
+internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEventReceiver, IFeedEvents
+{
+    /// <summary>How much is written from one view before it is sent.</summary>
+    public const long SliceBytes = 128 << 10;
+
+    private IFeedOutput _output = null!;
+    private ChangeJson? _json;
+    private IBufferWriter<byte>? _open;
+    private long _end;
+
+    /// <summary>Whether an event is partly written.</summary>
+    public bool IsInside => _open is not null;
+
+    /// <inheritdoc/>
+    public bool IsFull => _output.Written >= _end;
+
+    /// <inheritdoc/>
+    public bool LacksRoom => _output.LacksRoom;
+
+    /// <summary>Begins a slice.</summary>
+    public void Begin(IFeedOutput output) => (_output, _end) = (output, output.Written + SliceBytes);
+
+    /// <inheritdoc/>
+    public bool Take(RenderedEvent rendered) => _output.Write(rendered, filter);
+
+    /// <inheritdoc/>
+    public bool Take(IChangeWalk change)
+    {
+        var (before, after) = shaper.Read(change);
+        if (!_output.TakeRoom(ChangeJson.LongestOf(before, after)))
+        {
+            return false;
+        }
+
+        if (_open is null)
+        {
+            _open = _output.BeginEvent(change.Revision);
+            ChangeJson.WriteHead(_open, change.Revision, change.Term, change.Index, change.Time);
+        }
+        else
+        {
+            _open.Write(","u8);
+        }
+
+        (_json ??= new ChangeJson()).WriteChange(_open, change, (before, after));
+
+        // Prefer to stop between two events. Only a long event is split.
+        return _output.Written < _end + SliceBytes;
+    }
+
+    /// <inheritdoc/>
+    public void EndTransaction()
+    {
+        if (_open is not null)
+        {
+            _open.Write(ChangeJson.Tail);
+            _output.EndEvent();
+            _open = null;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _json?.Dispose();
+}

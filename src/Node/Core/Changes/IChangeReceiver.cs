@@ -1,0 +1,34 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>Receives the changes that a <see cref="ChangeCursor"/> yields, a slice at a time.</summary>
+internal interface IChangeReceiver
+{
+    /// <summary>Whether it has enough for one slice. The cursor checks this between two transactions.</summary>
+    bool IsFull { get; }
+
+    /// <summary>
+    /// Whether it ended the slice without accepting the last change, for lack of memory. The next slice starts with
+    /// that change.
+    /// </summary>
+    bool LacksRoom => false;
+
+    /// <summary>Receives the iterator's current change, which has passed the cursor's filter.</summary>
+    /// <returns>False to end the slice inside this transaction. The next slice continues after this change.</returns>
+    bool Take(IChangeWalk change);
+
+    /// <summary>Called after the last change of a transaction.</summary>
+    void EndTransaction();
+}
+
+/// <summary>
+/// A receiver that accepts new transactions as the events that the hub rendered for all readers, so that it need not
+/// read them itself.
+/// </summary>
+internal interface IEventReceiver : IChangeReceiver
+{
+    /// <summary>Receives a complete transaction.</summary>
+    /// <returns>False when it has no memory for it. The next slice starts with this transaction.</returns>
+    bool Take(RenderedEvent rendered);
+}

@@ -1,0 +1,11 @@
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>Writes the changes that one reader of the feed wants, in one format.</summary>
+internal interface IFeedEvents : IChangeReceiver, IDisposable
+{
+    /// <summary>Whether a transaction is partly written.</summary>
+    bool IsInside { get; }
+
+    /// <summary>Begins a slice.</summary>
+    void Begin(IFeedOutput output);
+}

@@ -1,0 +1,34 @@
+using System.Buffers;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// The destination of a reader's events, in the form that it requested. Nothing is sent until the output's owner
+/// flushes it.
+/// </summary>
+internal interface IFeedOutput
+{
+    /// <summary>How many bytes were written so far.</summary>
+    long Written { get; }
+
+    /// <summary>The bytes that wait outside the output, to be written next. They need memory too.</summary>
+    long Held { get; set; }
+
+    /// <summary>Whether <see cref="TakeRoom"/> has failed in this slice.</summary>
+    bool LacksRoom { get; }
+
+    /// <summary>Reserves memory for up to so many further bytes; false when the slice must end before them.</summary>
+    bool TakeRoom(long length);
+
+    /// <summary>Writes an event that was rendered for all readers, or the part that passes a filter.</summary>
+    /// <returns>False when there is no memory for it.</returns>
+    bool Write(RenderedEvent rendered, ChangeFilter filter);
+
+    /// <summary>Begins an event whose data comes in pieces.</summary>
+    /// <param name="revision">The event's id; 0 for an event from which a reader can't resume.</param>
+    /// <returns>Where its data goes; counted in <see cref="Written"/>.</returns>
+    IBufferWriter<byte> BeginEvent(long revision);
+
+    /// <summary>Ends the event.</summary>
+    void EndEvent();
+}

@@ -1,0 +1,123 @@
+using System.Buffers;
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// Writes the initial rows of a feed: every row that a reader wants, as of one revision. It works in slices, each from
+/// its own view. Each event has several rows, and a reader can't resume from it.
+/// </summary>
+/// <param name="filter">The reader's filter. Its kinds of change are ignored.</param>
+/// <param name="shaper">Formats the rows.</param>
+/// <param name="enveloped">Writes each row as an event of its own instead; its owner begins its slices.</param>
+internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, DebeziumEvents? enveloped = null)
+    : IDisposable
+{
+    private const int MostRowsInEvent = 256;
+    private const long MostBytesInEvent = 32 << 10;
+
+    private readonly ChangeJson _json = new();
+    private AppliedPosition? _position;
+    private IReadOnlyList<string> _tables = [];
+    private int _table;
+    private KeyRange _rest;
+    private IBufferWriter<byte>? _open;
+    private int _rowsInEvent;
+    private long _eventEnd;
+
+    /// <summary>The revision of all rows, once it has begun.</summary>
+    public long Revision => _position!.Value.Revision;
+
+    /// <summary>Fixes the revision and the tables, at the first call.</summary>
+    /// <returns>Whether this view still has that revision.</returns>
+    public bool Begin(IRowReader view)
+    {
+        if (_position is null)
+        {
+            _position = view.Position;
+            _tables = filter.TableName is { } table
+                ? [table]
+                : [.. view.Tables().Where(name => filter.WantsTable(Encoding.UTF8.GetBytes(name)))];
+            _rest = KeyRange.Prefix(filter.Prefix);
+        }
+
+        return Revision >= view.OldestRevision;
+    }
+
+    /// <summary>Writes a slice.</summary>
+    /// <param name="output">The output.</param>
+    /// <param name="view">The view to read in.</param>
+    /// <param name="most">About how many bytes may be written.</param>
+    /// <returns>Whether it was the last.</returns>
+    public bool Write(IFeedOutput output, IRowReader view, long most)
+    {
+        var end = output.Written + most;
+        for (; _table < _tables.Count; _table++, _rest = KeyRange.Prefix(filter.Prefix))
+        {
+            var name = Encoding.UTF8.GetBytes(_tables[_table]);
+            foreach (var stored in view.Range(_tables[_table], _rest, Revision))
+            {
+                var row = shaper.Shape(view, name, Revision, stored)!;
+                if (!output.TakeRoom(ChangeJson.LongestOf(before: null, row)))
+                {
+                    _rest = _rest with { Start = row.Key.ToArray() };
+                    EndEvent(output);
+                    return false;
+                }
+
+                Write(output, name, row);
+                if (output.Written >= end)
+                {
+                    _rest = _rest with { Start = (byte[])[.. row.Key.Span, 0] };
+                    EndEvent(output);
+                    return false;
+                }
+            }
+        }
+
+        EndEvent(output);
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _json.Dispose();
+
+    private void Write(IFeedOutput output, ReadOnlySpan<byte> table, Row row)
+    {
+        if (enveloped is not null)
+        {
+            enveloped.WriteRow(table, row, _position!.Value);
+            return;
+        }
+
+        if (_open is null)
+        {
+            var at = _position!.Value;
+            _open = output.BeginEvent(revision: 0);
+            _rowsInEvent = 0;
+            _eventEnd = output.Written + MostBytesInEvent;
+            ChangeJson.WriteHead(_open, at.Revision, at.Term, at.Index, at.Time);
+        }
+        else
+        {
+            _open.Write(","u8);
+        }
+
+        _json.WriteRow(_open, table, row);
+        if (++_rowsInEvent == MostRowsInEvent || output.Written >= _eventEnd)
+        {
+            EndEvent(output);
+        }
+    }
+
+    private void EndEvent(IFeedOutput output)
+    {
+        if (_open is not null)
+        {
+            _open.Write(ChangeJson.Tail);
+            output.EndEvent();
+            _open = null;
+        }
+    }
+}

@@ -1,0 +1,166 @@
+using System.Threading.Tasks.Sources;
+
+namespace RaftCluster.Node.Core.Changes;
+
+/// <summary>
+/// A reader's registration with the <see cref="ChangeHub"/>. The hub marks the revisions that concern the reader, and
+/// wakes it. The reader then runs on the waking thread until it has to wait, which saves a thread switch for each
+/// reader.
+/// </summary>
+/// <param name="filter">What it wants.</param>
+/// <param name="wake">
+/// Called instead of completing <see cref="WaitAsync"/>, for a caller that waits for several subscribers; otherwise
+/// null.
+/// </param>
+internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IValueTaskSource
+{
+    private const int Idle = 0;
+    private const int Waiting = 1;
+    private const int Woken = 2;
+
+    /// <summary>
+    /// Up to this many marks are stored individually, so that a reader of one row in a thousand can skip the other
+    /// revisions.
+    /// </summary>
+    public const int Few = 16;
+
+    private readonly Lock _marks = new();
+    private readonly long[] _marked = new long[Few];
+    private ManualResetValueTaskSourceCore<bool> _source;
+    private int _state;
+    private long _first;
+    private long _last;
+    private int _count;
+    private volatile bool _isReset;
+
+    /// <summary>What it wants.</summary>
+    public ChangeFilter Filter => filter;
+
+    /// <summary>Whether it reads its changes from the store, and so needs no rendered events.</summary>
+    public bool ReadsRows { get; init; }
+
+    /// <summary>
+    /// The first revision that the hub covers. The reader reads earlier ones from the store. The hub sets it.
+    /// </summary>
+    public long Start { get; private set; }
+
+    /// <summary>The last batch of revisions that concerned it. Used only by the hub.</summary>
+    public long Batch { get; set; }
+
+    /// <summary>The last deduplication pass that saw it. Used only by the hub.</summary>
+    public long Pass { get; set; }
+
+    /// <summary>The first revision that is marked; 0 for none.</summary>
+    public long First => Volatile.Read(ref _first);
+
+    /// <summary>Whether the hub has dropped it. What it has missed is in the store, or compacted.</summary>
+    public bool IsReset => _isReset;
+
+    /// <summary>Resets it to start at a revision. Called before the hub knows it, or under the hub's lock.</summary>
+    public void Begin(long start)
+    {
+        Start = start;
+        _isReset = false;
+        lock (_marks)
+        {
+            (_first, _last, _count) = (0, 0, 0);
+        }
+    }
+
+    /// <summary>Records that the hub has dropped it.</summary>
+    public void Reset() => _isReset = true;
+
+    /// <summary>Marks a revision as relevant. Only the hub calls this, in the order of revisions.</summary>
+    public void Mark(long revision)
+    {
+        lock (_marks)
+        {
+            _first = _first == 0 ? revision : _first;
+            _last = revision;
+            if (_count < Few)
+            {
+                _marked[_count] = revision;
+            }
+
+            _count++;
+        }
+    }
+
+    /// <summary>Removes and returns the marks up to a revision.</summary>
+    /// <param name="reached">The revision up to which the hub has published.</param>
+    /// <param name="few">Cleared, and filled with the marked revisions if they were stored individually.</param>
+    /// <returns>
+    /// The first revision that may be relevant; 0 for none. If <paramref name="few"/> is empty, any later one may be
+    /// relevant too.
+    /// </returns>
+    public long Take(long reached, List<long> few)
+    {
+        few.Clear();
+        lock (_marks)
+        {
+            var first = _first;
+            if (first == 0 || first > reached)
+            {
+                return 0;
+            }
+
+            // Later marks stay, because the hub may be in the middle of a batch that it has not published yet.
+            if (_count <= Few)
+            {
+                var taken = 0;
+                while (taken < _count && _marked[taken] <= reached)
+                {
+                    few.Add(_marked[taken++]);
+                }
+
+                _count -= taken;
+                Array.Copy(_marked, taken, _marked, 0, _count);
+                _first = _count > 0 ? _marked[0] : 0;
+            }
+            else
+            {
+                _first = _last > reached ? reached + 1 : 0;
+                _count = _first > 0 ? _count : 0;
+            }
+
+            return first;
+        }
+    }
+
+    /// <summary>Wakes the reader. Safe from any thread.</summary>
+    public void Wake()
+    {
+        if (wake is not null)
+        {
+            wake();
+            return;
+        }
+
+        if (Interlocked.Exchange(ref _state, Woken) == Waiting)
+        {
+            Volatile.Write(ref _state, Idle);
+            _source.SetResult(true);
+        }
+    }
+
+    /// <summary>Waits until there is something to do. One wait at a time.</summary>
+    public ValueTask WaitAsync()
+    {
+        _source.Reset();
+        if (Interlocked.CompareExchange(ref _state, Waiting, Idle) == Idle)
+        {
+            return new ValueTask(this, _source.Version);
+        }
+
+        Volatile.Write(ref _state, Idle);
+        return ValueTask.CompletedTask;
+    }
+
+    void IValueTaskSource.GetResult(short token) => _source.GetResult(token);
+
+    ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => _source.GetStatus(token);
+
+    void IValueTaskSource.OnCompleted(
+        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+        _source.OnCompleted(continuation, state, token, flags);
+}

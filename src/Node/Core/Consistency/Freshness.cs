@@ -1,0 +1,26 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Core.Consistency;
+
+/// <summary>
+/// Tracks how stale this node's replica can be, for bounded reads. It records when the round of the newest applied read
+/// index started. Every write acknowledged before that is here, so the time since then is an upper bound.
+/// </summary>
+public sealed class Freshness(TimeProvider time)
+{
+    private const long Never = long.MinValue;
+
+    private long _begunAt = Never;
+
+    /// <summary>How far this replica is behind the leader at most; null while nothing is known.</summary>
+    public TimeSpan? Staleness => Volatile.Read(ref _begunAt) is not Never and var begunAt ? time.GetElapsedTime(begunAt) : null;
+
+    /// <summary>Records a read index that has been applied here.</summary>
+    public void Note(ReadIndex applied)
+    {
+        for (var seen = Volatile.Read(ref _begunAt); seen < applied.BegunAt; seen = Volatile.Read(ref _begunAt))
+        {
+            _ = Interlocked.CompareExchange(ref _begunAt, applied.BegunAt, seen);
+        }
+    }
+}

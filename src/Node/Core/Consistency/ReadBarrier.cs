@@ -1,0 +1,21 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Core.Consistency;
+
+/// <summary>The wait that precedes a linearizable read: Raft's read index.</summary>
+internal static class ReadBarrier
+{
+    /// <summary>Confirms the leader, then waits until all that it had committed is applied on this node.</summary>
+    /// <returns>The read index; null if no leader was confirmed before the cancellation.</returns>
+    /// <exception cref="OperationCanceledException">This node did not catch up before the cancellation.</exception>
+    public static async ValueTask<ReadIndex?> WaitAsync(IReadIndex consensus, CancellationToken cancellation)
+    {
+        if (await consensus.ConfirmLeadershipAsync(cancellation) is not { } readIndex)
+        {
+            return null;
+        }
+
+        await consensus.WaitForAppliedAsync(readIndex.Index, cancellation);
+        return readIndex;
+    }
+}

@@ -1,0 +1,64 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Core.Consistency;
+
+/// <summary>Runs the background work that only a leader does.</summary>
+internal static class WhileLeading
+{
+    /// <summary>Runs some work once for each term in which this node leads, and never twice at once.</summary>
+    /// <param name="name">Names the work in the log. After an exception it restarts within the term.</param>
+    /// <param name="cluster">Reports when this node leads.</param>
+    /// <param name="serve">The work. It gets the term, and a token that is cancelled when that leadership ends.</param>
+    /// <param name="fail">Ends the process when the work can't read the rows.</param>
+    /// <param name="stop">Cancelled when the node stops.</param>
+    public static Task RunAsync(
+        string name,
+        IClusterStatus cluster,
+        Func<long, CancellationToken, Task> serve,
+        Action<StorageException> fail,
+        CancellationToken stop) =>
+        BackgroundTasks.RunAsync(
+            $"{name}: terms", OnFailure.Restart, _ => FollowTermsAsync(name, cluster, serve, fail, stop), stop);
+
+    private static async Task FollowTermsAsync(
+        string name,
+        IClusterStatus cluster,
+        Func<long, CancellationToken, Task> serve,
+        Action<StorageException> fail,
+        CancellationToken stop)
+    {
+        var term = 0L;
+        while (!stop.IsCancellationRequested)
+        {
+            using var over = new CancellationTokenSource();
+            var led = term;
+            var serving = led == 0
+                ? Task.CompletedTask
+                : BackgroundTasks.RunAsync(
+                    name, OnFailure.Restart, token => ServeAsync(serve, led, fail, token), over.Token);
+            try
+            {
+                term = await cluster.WaitForLedTermAsync(term, stop).ConfigureAwait(false);
+            }
+            finally
+            {
+                await over.CancelAsync().ConfigureAwait(false);
+                await serving.ConfigureAwait(false);
+            }
+        }
+    }
+
+    private static async Task ServeAsync(
+        Func<long, CancellationToken, Task> serve, long term, Action<StorageException> fail, CancellationToken over)
+    {
+        try
+        {
+            await serve(term, over).ConfigureAwait(false);
+        }
+        catch (StorageException failed)
+        {
+            fail(failed);
+        }
+    }
+}

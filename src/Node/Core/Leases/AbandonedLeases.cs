@@ -1,0 +1,68 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>
+/// Ends the leases of lock requests whose clients have gone. Each end rewrites the lock's row with all its waiters, so
+/// one proposal is in flight at a time, and the leases that arrive meanwhile share the next one.
+/// </summary>
+/// <param name="consensus">Proposes the ends.</param>
+/// <param name="time">The clock.</param>
+internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
+{
+    private const int MostAtOnce = 1000;
+
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private List<long> _next = [];
+    private Task _last = Task.CompletedTask;
+
+    /// <summary>
+    /// Ends leases, and completes when their proposal has. A lease that could not be ended expires later.
+    /// </summary>
+    public Task EndAsync(IEnumerable<long> leases)
+    {
+        lock (_gate)
+        {
+            var isFirst = _next.Count == 0;
+            _next.AddRange(leases);
+            if (isFirst)
+            {
+                var earlier = _last;
+                var batch = _next;
+                _last = BackgroundTasks.RunJobAsync(
+                    "end of abandoned leases", () => ProposeAfterAsync(earlier, batch), () => Close(batch));
+            }
+
+            return _last;
+        }
+    }
+
+    private async Task ProposeAfterAsync(Task earlier, List<long> leases)
+    {
+        await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        Close(leases);
+        using var expiry = new CancellationTokenSource(_timeLimit, time);
+        foreach (var some in leases.Chunk(MostAtOnce))
+        {
+            var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. some], Term: 0)));
+            await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Closes a batch, so that later leases start a new one. Also called when the batch's job has failed.
+    /// </summary>
+    private void Close(List<long> batch)
+    {
+        lock (_gate)
+        {
+            if (_next == batch)
+            {
+                _next = [];
+            }
+        }
+    }
+}

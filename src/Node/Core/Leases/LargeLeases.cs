@@ -1,0 +1,107 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>
+/// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease with too many
+/// keys grew under 0.2.0, or on nodes with more memory.
+/// </summary>
+/// <param name="consensus">Proposes the steps.</param>
+/// <param name="store">The rows.</param>
+/// <param name="budget">The memory for the keys of one revision.</param>
+internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long budget)
+{
+    private long _removed;
+
+    /// <summary>A quarter of what the process may use, and at most 1 GiB.</summary>
+    public static long DefaultBudget => MemoryPlan.OfProcess.Consensus;
+
+    /// <summary>The memory for the keys of one step, and of leases that end together.</summary>
+    public static long Step => LeaseRecord.MaximumRows * RemovalMemory.OfLeasedRow(0);
+
+    /// <summary>The fences of the request, which each step must pass.</summary>
+    public ImmutableArray<Fence> Fences { get; init; } = [];
+
+    /// <summary>Removes rows of a lease that exceeds the budget, until only those of one step are left.</summary>
+    /// <param name="id">The lease.</param>
+    /// <param name="term">The Raft term in which it expired; 0 when it is revoked.</param>
+    /// <param name="cancellation">Cancels the steps.</param>
+    /// <param name="room">The maximum <see cref="EntryCost"/> of a step, and of the end.</param>
+    /// <returns>Null when the lease can be ended now; otherwise the result to report for its end.</returns>
+    public async ValueTask<Proposal?> TrimAsync(
+        long id, long term, CancellationToken cancellation, long room = long.MaxValue)
+    {
+        // Concurrent puts can take a lease slightly beyond the budget.
+        var most = budget + (budget / 8);
+        for (; NextStep(id, term, most, room) is { } step; most = Math.Min(budget, Step))
+        {
+            var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
+            entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);
+            var answer = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation).ConfigureAwait(false);
+            switch (answer)
+            {
+                case Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } }:
+                    if (ended.Rows == 0)
+                    {
+                        return new Proposal.Unknown("the lease or the leader changed while its rows were removed");
+                    }
+
+                    _removed += ended.Rows;
+                    break;
+                case Proposal.TooNew:
+                    // A member of version 0.2.0 can't apply steps.
+                    return null;
+                case Proposal.NoRoom when term > 0:
+                    // No client waits for an expiry, and the lease service resumes it later.
+                    return answer;
+                default:
+                    return Conclude(answer);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Adds the steps' rows to the result of the last entry. A rejection after the first step becomes unknown, because
+    /// some rows were removed.
+    /// </summary>
+    public Proposal Conclude(Proposal last) => last switch
+    {
+        _ when _removed == 0 => last,
+        Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } outcome } done =>
+            done with { Outcome = outcome with { Results = [ended with { Rows = ended.Rows + _removed }] } },
+        Proposal.Accepted => last,
+        _ => new Proposal.Unknown("only some rows of the lease were removed"),
+    };
+
+    /// <returns>Null when the lease's keys need no more than <paramref name="most"/>, and its rows fit.</returns>
+    private Operation.TrimLease? NextStep(long id, long term, long most, long room)
+    {
+        using var view = store.Read();
+        var (rows, memory) = (ImmutableArray.CreateBuilder<RowName>(), 0L);
+        var cost = room < long.MaxValue ? new EntryCost(view, room) : null;
+        foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
+        {
+            memory += RemovalMemory.OfLeasedRow(row.Key.Length);
+            cost?.Remove(row);
+            if ((memory > most || cost?.Bytes > room) && rows.Count > 0)
+            {
+                return view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), view.Position.Revision) is { } lease
+                    ? new Operation.TrimLease(id, lease.Created, term, rows.ToImmutable())
+                    : null;
+            }
+
+            if (memory <= Step || rows.Count == 0)
+            {
+                rows.Add(row);
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,196 @@
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>The outcome for a waiter that has stopped waiting for a lock.</summary>
+public abstract record LockExit
+{
+    private LockExit()
+    {
+    }
+
+    /// <summary>It is out of the queue.</summary>
+    /// <param name="Revision">The revision at which that is true.</param>
+    public sealed record Left(long Revision) : LockExit;
+
+    /// <summary>It was granted the lock at the last moment, and holds it.</summary>
+    /// <param name="Holder">The grant.</param>
+    /// <param name="Fence">The grant's fencing token.</param>
+    /// <param name="Revision">The revision at which that is true.</param>
+    public sealed record Holds(LockHolder Holder, long Fence, long Revision) : LockExit;
+
+    /// <summary>The outcome is unknown.</summary>
+    public sealed record Unknown : LockExit;
+}
+
+/// <summary>
+/// Removes the waiters that stop waiting from a lock's queue. The lock's row lists all waiters, so removing them one by
+/// one costs the square of their number. Waiters that leave during a removal are therefore batched into the next one.
+/// </summary>
+/// <param name="consensus">Proposes the removals.</param>
+/// <param name="store">The rows.</param>
+public sealed class LockExits(IProposer consensus, IStateMachine store)
+{
+    /// <summary>
+    /// How often a batch is tried while the lock's row keeps changing, before its waiters are removed one by one.
+    /// </summary>
+    private const int MostTries = 3;
+
+    /// <summary>The maximum number of single removals in one entry.</summary>
+    private const int MostOneByOne = 32;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
+
+    /// <summary>Removes a waiter. If it holds the lock by now, it keeps it.</summary>
+    /// <param name="name">The lock's name.</param>
+    /// <param name="owner">The waiter.</param>
+    /// <param name="cancellation">Cancels the removal.</param>
+    public async ValueTask<LockExit> LeaveAsync(string name, string owner, CancellationToken cancellation)
+    {
+        var leaver = new Leaver(owner, cancellation);
+        bool isFirst;
+        lock (_gate)
+        {
+            isFirst = !_leaving.TryGetValue(name, out var others);
+            if (isFirst)
+            {
+                _leaving.Add(name, others = []);
+            }
+
+            others!.Add(leaver);
+        }
+
+        if (isFirst)
+        {
+            BackgroundTasks.StartJob("lock exits", () => RunAsync(name), () => AnswerUnknown(name));
+        }
+
+        return await leaver.Task.ConfigureAwait(false);
+    }
+
+    private async Task RunAsync(string name)
+    {
+        while (Take(name) is { } leavers)
+        {
+            try
+            {
+                // They arrived at about the same time, with the same deadline.
+                await BackgroundTasks.RunJobAsync(
+                    "lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation)).ConfigureAwait(false);
+            }
+            finally
+            {
+                Array.ForEach(leavers, static leaver => leaver.TrySetResult(new LockExit.Unknown()));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Fails the pending leavers when the job has failed. Otherwise later leavers would wait for a job that has ended.
+    /// </summary>
+    private void AnswerUnknown(string name)
+    {
+        lock (_gate)
+        {
+            _leaving.Remove(name, out var leavers);
+            leavers?.ForEach(static leaver => leaver.TrySetResult(new LockExit.Unknown()));
+        }
+    }
+
+    private Leaver[]? Take(string name)
+    {
+        lock (_gate)
+        {
+            var leaving = _leaving[name];
+            if (leaving.Count == 0)
+            {
+                _leaving.Remove(name);
+                return null;
+            }
+
+            Leaver[] taken = [.. leaving];
+            leaving.Clear();
+            return taken;
+        }
+    }
+
+    private async Task LeaveAsync(string name, Leaver[] leavers, CancellationToken cancellation)
+    {
+        for (var tries = 0; tries < MostTries; tries++)
+        {
+            if (await TryTogetherAsync(name, leavers, cancellation).ConfigureAwait(false))
+            {
+                return;
+            }
+        }
+
+        foreach (var some in leavers.Chunk(MostOneByOne))
+        {
+            var leave = Transaction.Of([.. some.Select(leaver => new Operation.LeaveQueue(name, leaver.Owner))]);
+            if (await ProposeAsync(leave, cancellation).ConfigureAwait(false) is not { } done)
+            {
+                return;
+            }
+
+            for (var at = 0; at < some.Length; at++)
+            {
+                some[at].TrySetResult(done.Results[at] is OperationResult.LockHeld held
+                    ? new LockExit.Holds(new LockHolder(some[at].Owner, held.Lease, held.SinceMicros), held.Fence, done.Revision)
+                    : new LockExit.Left(done.Revision));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Ends the leases of all these waiters in one transaction, provided that the lock's row is unchanged.
+    /// </summary>
+    /// <returns>Whether the batch is finished; false when the row had changed.</returns>
+    private async Task<bool> TryTogetherAsync(string name, Leaver[] leavers, CancellationToken cancellation)
+    {
+        var key = Encoding.UTF8.GetBytes(name);
+        Row? row;
+        using (var rows = store.Read())
+        {
+            row = rows.Get(SystemTables.Locks, key, rows.Position.Revision);
+        }
+
+        var now = row is null ? LockRow.Free : LockRow.Read(row.Value.Span);
+        var owners = leavers.Select(static leaver => leaver.Owner).ToHashSet(StringComparer.Ordinal);
+        var isSame = Condition.OnNumber(SystemTables.Locks, key, ConditionSubject.Revision, Comparison.Equal, row?.Revision ?? 0);
+        var end = new Operation.EndLeases([.. now.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)], Term: 0);
+        if (await ProposeAsync(new Transaction([], [isSame], [end], []), cancellation).ConfigureAwait(false) is not { } done)
+        {
+            return true; // The caller reports their outcome as unknown.
+        }
+
+        if (!done.Succeeded)
+        {
+            return false;
+        }
+
+        foreach (var leaver in leavers)
+        {
+            leaver.TrySetResult(now.Holder is { } holder && holder.Owner == leaver.Owner
+                ? new LockExit.Holds(holder, now.Fence, done.Revision)
+                : new LockExit.Left(done.Revision));
+        }
+
+        return true;
+    }
+
+    private async Task<Outcome.Transacted?> ProposeAsync(Transaction transaction, CancellationToken cancellation) =>
+        await consensus.ProposeAsync(EntryCodec.EncodeTransaction(transaction), Durability.Quorum, cancellation).ConfigureAwait(false)
+            is Proposal.Done { Outcome: Outcome.Transacted done } ? done : null;
+
+    private sealed class Leaver(string owner, CancellationToken cancellation)
+        : TaskCompletionSource<LockExit>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public string Owner => owner;
+
+        public CancellationToken Cancellation => cancellation;
+    }
+}

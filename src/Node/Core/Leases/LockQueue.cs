@@ -1,0 +1,113 @@
+using System.Text;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>The outcome of waiting for a lock.</summary>
+public abstract record LockTurn
+{
+    private LockTurn()
+    {
+    }
+
+    /// <summary>It holds the lock now, and this node leads.</summary>
+    /// <param name="Fence">The grant's fencing token.</param>
+    /// <param name="Lease">Its lease, which has just been given its full TTL.</param>
+    /// <param name="Term">The lease's TTL.</param>
+    /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
+    /// <param name="Revision">The revision at which that is true.</param>
+    public sealed record Holds(long Fence, long Lease, TimeSpan Term, long Since, long Revision) : LockTurn;
+
+    /// <summary>
+    /// It has lost its position in the queue: the lease was revoked, or expired under another leader.
+    /// </summary>
+    public sealed record Lost : LockTurn;
+
+    /// <summary>This node no longer leads. The position in the queue is kept, and the next leader serves it.</summary>
+    public sealed record NotLeader : LockTurn;
+}
+
+/// <summary>
+/// Lets requests wait for a lock, on the leader. The queues themselves are rows, so that they survive a change of
+/// leader. Each request waits for the lease of the waiter before it to end, so a release wakes one request and not all.
+/// </summary>
+/// <param name="leases">Tracks the leases, and keeps a waiter's lease alive.</param>
+/// <param name="store">The rows.</param>
+public sealed class LockQueue(LeaseKeeper leases, IStateMachine store)
+{
+    /// <summary>
+    /// Waits, and keeps the waiter's lease alive, until the owner holds the lock or is no longer in its queue.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">
+    /// The call was cancelled first. The position in the queue is kept for the lease's full TTL.
+    /// </exception>
+    public async ValueTask<LockTurn> WaitAsync(string name, string owner, CancellationToken cancellation)
+    {
+        IDisposable? hold = null;
+        try
+        {
+            while (await leases.LeadsAsync(cancellation).ConfigureAwait(false))
+            {
+                cancellation.ThrowIfCancellationRequested();
+                var (row, revision) = Look(name);
+                if (row?.Holder is { } holder && holder.Owner == owner)
+                {
+                    return await ConfirmAsync(row, holder, revision, cancellation).ConfigureAwait(false);
+                }
+
+                if (row is null || Place(row, owner) is not { } place)
+                {
+                    return new LockTurn.Lost();
+                }
+
+                var lease = row.Waiters[place].Lease;
+                hold ??= await leases.HoldAsync(lease, cancellation).ConfigureAwait(false);
+                var before = place == 0 ? row.Holder!.Lease : row.Waiters[place - 1].Lease;
+                var next = await Task.WhenAny(leases.WhenEnded(before), leases.WhenEnded(lease)).WaitAsync(cancellation).ConfigureAwait(false);
+                await next.ConfigureAwait(false);
+                await Task.Yield();
+            }
+
+            return new LockTurn.NotLeader();
+        }
+        finally
+        {
+            hold?.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Reads a lock's row on this node, and the revision of that read. The row is null when the lock is free and guards
+    /// nothing.
+    /// </summary>
+    public (LockRow? Row, long Revision) Look(string name)
+    {
+        using var view = store.Read();
+        var revision = view.Position.Revision;
+        var row = view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(name), revision);
+        return (row is null ? null : LockRow.Read(row.Value.Span), revision);
+    }
+
+    /// <summary>Reports a grant only after a keep-alive has confirmed that it still holds.</summary>
+    private async ValueTask<LockTurn> ConfirmAsync(LockRow row, LockHolder holder, long revision, CancellationToken cancellation) =>
+        await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
+        {
+            LeaseAnswer.Alive alive => new LockTurn.Holds(row.Fence, holder.Lease, alive.Term, holder.Since, revision),
+            LeaseAnswer.NotLeader => new LockTurn.NotLeader(),
+            _ => new LockTurn.Lost(),
+        };
+
+    private static int? Place(LockRow row, string owner)
+    {
+        for (var place = 0; place < row.Waiters.Length; place++)
+        {
+            if (row.Waiters[place].Owner == owner)
+            {
+                return place;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,113 @@
+using System.Threading.Channels;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>
+/// A leader's lease state for one Raft term. Everything but the tasks is guarded by the lock of
+/// <see cref="LeaseKeeper"/>.
+/// </summary>
+#pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
+internal sealed class Tenure(long term)
+#pragma warning restore CA1001
+{
+    private readonly CancellationTokenSource _over = new();
+    private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly SemaphoreSlim _due = new(0, 1);
+    private readonly Dictionary<long, TaskCompletionSource> _watched = [];
+    private HashSet<(long Id, long Created)>? _endedEarly = [];
+
+    /// <summary>The term; an expiry that is decided in it has no effect in another.</summary>
+    public long Term => term;
+
+    public LeaseBook Book { get; } = new();
+
+    /// <summary>The expired leases whose removal waits for disk space.</summary>
+    public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
+
+    /// <summary>Has an item when the deadlines of shared rows must be recomputed.</summary>
+    public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
+
+    /// <summary>When the timer is set to go off; null when it is not set.</summary>
+    public TimeSpan? Armed { get; set; }
+
+    /// <summary>Cancelled when the node no longer leads in this term.</summary>
+    public CancellationToken Over => _over.Token;
+
+    /// <summary>Whether the tenure has ended.</summary>
+    public bool IsOver => _over.IsCancellationRequested;
+
+    /// <summary>Completes when all leases are loaded, or the tenure has ended.</summary>
+    public Task Loaded => _loaded.Task;
+
+    /// <summary>
+    /// Loads the leases from a view of the rows. Leases granted since the tenure started are already known, and those
+    /// that ended since then must not come back.
+    /// </summary>
+    public void Load(IEnumerable<(long Id, long Created, TimeSpan Term)> leases, TimeSpan now)
+    {
+        foreach (var (id, created, ttl) in leases)
+        {
+            if (!_endedEarly!.Contains((id, created)))
+            {
+                Book.Add(id, created, ttl, now);
+            }
+        }
+
+        _endedEarly = null;
+        _loaded.TrySetResult();
+    }
+
+    /// <summary>Removes a lease that has ended, and wakes its watchers.</summary>
+    public void Ended(long id, long created)
+    {
+        _endedEarly?.Add((id, created));
+        if (Book.Remove(id, created) && _watched.Remove(id, out var watched))
+        {
+            watched.SetResult();
+        }
+    }
+
+    /// <summary>Completes when a lease has ended, or the tenure has; at once when it is not there.</summary>
+    public Task WhenEnded(long id)
+    {
+        if (_over.IsCancellationRequested || Book.Look(id, default) is null)
+        {
+            return Task.CompletedTask;
+        }
+
+        if (!_watched.TryGetValue(id, out var watched))
+        {
+            _watched[id] = watched = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        }
+
+        return watched.Task;
+    }
+
+    /// <summary>Some lease may be due: wakes <see cref="WaitForDueAsync"/>.</summary>
+    public void NoteDue()
+    {
+        Armed = null;
+        if (_due.CurrentCount == 0)
+        {
+            _due.Release();
+        }
+    }
+
+    /// <summary>Waits until some lease may be due.</summary>
+    /// <exception cref="OperationCanceledException">The tenure has ended.</exception>
+    public Task WaitForDueAsync() => _due.WaitAsync(Over);
+
+    /// <summary>Ends the tenure, and wakes all waiters so that they check again.</summary>
+    public void End()
+    {
+        // Cancel asynchronously, because the continuations must not run under the service's lock.
+        _ = _over.CancelAsync();
+        _loaded.TrySetResult();
+        foreach (var watched in _watched.Values)
+        {
+            watched.SetResult();
+        }
+
+        _watched.Clear();
+    }
+}

@@ -1,0 +1,80 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Core.Membership;
+
+/// <summary>
+/// Reports a node's new addresses to the cluster, if they differ from those in the membership, and retries until they
+/// are accepted. It calls the other members' APIs, because the leader can't reach this node, and its own, because this
+/// node may be the leader.
+/// </summary>
+internal sealed partial class AddressAnnouncer : IAsyncDisposable
+{
+    private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _longestPause = TimeSpan.FromSeconds(5);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+
+    private AddressAnnouncer(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
+        _running = BackgroundTasks.RunAsync(
+            "address announcement", OnFailure.Restart, _ => RunAsync(options, consensus, time, log), _stopping.Token);
+
+    /// <summary>Starts the announcement, which ends at once if the addresses are unchanged.</summary>
+    public static AddressAnnouncer Start(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
+        new(options, consensus, time, log);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log)
+    {
+        using var client = new MembersClient(options.Security, () => consensus.Status.Members.Select(member => member.Member));
+        try
+        {
+            string? told = null;
+            for (var pause = _firstPause; Differs(options, consensus); pause = Backoff.Next(pause, _longestPause))
+            {
+                var known = consensus.Status.Members.Select(member => member.Member).Where(member => member.Id != options.Node);
+                foreach (var at in known.Select(member => member.Url).Append(options.Http))
+                {
+                    var reply = await client.MoveAsync(at, options, _stopping.Token);
+                    if (reply is MembersReply.Done)
+                    {
+                        LogMoved(log, options.Node, Addresses.Show(options.Http), options.Peer.ToString());
+                        return;
+                    }
+
+                    var why = reply is MembersReply.Refused no ? no.Why : ((MembersReply.NotNow)reply).Why;
+                    if (why != told)
+                    {
+                        told = why;
+                        LogNotYet(log, options.Node, why);
+                    }
+                }
+
+                await Task.Delay(pause, time, _stopping.Token);
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The node is stopping. The next start announces the addresses again.
+        }
+    }
+
+    private static bool Differs(NodeOptions options, IClusterStatus consensus) =>
+        consensus.Status.Members.Select(member => member.Member).FirstOrDefault(member => member.Id == options.Node) is { } known
+        && known != options.Self;
+
+    [LoggerMessage(12, LogLevel.Information, "the members know node {Node} at {Url} and {Peer} now")]
+    private static partial void LogMoved(ILogger log, string node, string url, string peer);
+
+    [LoggerMessage(13, LogLevel.Warning, "node {Node} could not announce its new addresses yet, and keeps trying: {Reason}")]
+    private static partial void LogNotYet(ILogger log, string node, string reason);
+}

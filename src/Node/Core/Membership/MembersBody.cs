@@ -1,0 +1,119 @@
+using System.Globalization;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Membership;
+
+/// <summary>The JSON body of <c>/v1/members</c>.</summary>
+[Described(Name = "Members")]
+internal sealed record MembersBody(
+    [Described("The cluster's name.")] string Cluster,
+    [Described(HexDigits = 16)] string ClusterId,
+    [Described(Least = 1)] int Epoch,
+    [Described("The entry by which these are the members; 0 while they are those the cluster began with.")] long Index,
+    [Described("That entry's term.")] long Term,
+    [Described("Whether that entry is committed.")] bool Committed,
+    [Described("All members, by id.")] IReadOnlyList<MemberBody> Members,
+    [Described("Up to which version entries may be proposed: part of the same entry, and never lowered.")]
+    int StateVersion = 0,
+    [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
+    string? HistoryId = null,
+    [Described("After a removal without a hand-over: which writes may be lost.")] string? Warning = null)
+{
+    /// <summary>Converts it to a configuration.</summary>
+    /// <exception cref="InvalidDataException">A member is invalid.</exception>
+    public ConfigurationAt ToConfiguration()
+    {
+        // An older node sends no history id, so its cluster has no origin.
+        var origin = (Parse(HistoryId) ^ Id) ?? 0;
+        var members = Members.Select(member => member.ToMember());
+        return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Origin = origin });
+    }
+
+    [Described("clusterId as an unsigned number of 64 bits, which JavaScript rounds.")]
+    public ulong? Id => Parse(ClusterId);
+
+    private static ulong? Parse(string? hex) =>
+        ulong.TryParse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
+}
+
+/// <summary>One member in the body of <c>/v1/members</c>.</summary>
+[Described(Name = "ListedMember")]
+internal sealed record MemberBody(
+    string Id,
+    [Described(Words = typeof(MemberRole))] string Role,
+    [Described("How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all (a read replica).", Words = typeof(Promotion))]
+    string Promote,
+    [Described("The base URL of its HTTP API: http://HOST:PORT, the host an IP address or a DNS name.")] string Url,
+    [Described("Where it listens for the other nodes: HOST:PORT.")] string Peer,
+    [Described("The last entry known to be on its disk.")] long? MatchIndex = null,
+    [Described("How many entries it lacks.")] long? Lag = null,
+    [Described("Milliseconds since it last responded to the leader; absent for never.")] long? LastContactMs = null,
+    [Described("Its zone, for placed tables; absent until one is made or an operator states it.")] string? Zone = null,
+    [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null)
+{
+    /// <summary>Describes a member as the leader sees it.</summary>
+    public static MemberBody Of(MemberStatus status, long lastIndex) => new(
+        status.Member.Id,
+        MemberWords.Of(status.Configured.Role),
+        MemberWords.Of(status.Configured.Promotion),
+        Addresses.Show(status.Member.Url),
+        status.Member.Peer.ToString(),
+        status.MatchIndex,
+        status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
+        (long?)status.LastContact?.TotalMilliseconds);
+
+    /// <summary>Converts it to a member.</summary>
+    /// <exception cref="InvalidDataException">A field is invalid.</exception>
+    public ConfiguredMember ToMember() =>
+        NodeName.IsValid(Id) && Addresses.ReadUrl(Url, out var url) is null && Addresses.ReadPeer(Peer, out var peer) is null
+            && MemberWords.Role(Role) is { } role && MemberWords.Promotion(Promote) is { } promotion
+            ? new ConfiguredMember(new Member(Id, url, peer), role, promotion)
+            : throw new InvalidDataException($"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is no member");
+}
+
+/// <summary>The names of roles and promotion modes in the HTTP API.</summary>
+internal static class MemberWords
+{
+    public static string Of(MemberRole role) => role == MemberRole.Voter ? "voter" : "learner";
+
+    public static string Of(Promotion promotion) => promotion switch
+    {
+        Consensus.Promotion.Auto => "auto",
+        Consensus.Promotion.Manual => "manual",
+        _ => "never",
+    };
+
+    /// <returns>Null for another word.</returns>
+    public static MemberRole? Role(string word) => word switch
+    {
+        "voter" => MemberRole.Voter,
+        "learner" => MemberRole.Learner,
+        _ => null,
+    };
+
+    /// <returns>Null for another word.</returns>
+    public static Promotion? Promotion(string word) => word switch
+    {
+        "auto" => Consensus.Promotion.Auto,
+        "manual" => Consensus.Promotion.Manual,
+        "never" => Consensus.Promotion.Never,
+        _ => null,
+    };
+}
+
+/// <summary>The body of a node's request to join, or to change its addresses.</summary>
+internal sealed record JoinBody(string? Id, string Url, string Peer, string? Promote);
+
+/// <summary>The fields of an error response that a calling node reads.</summary>
+internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable);
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(MembersBody))]
+[JsonSerializable(typeof(JoinBody))]
+[JsonSerializable(typeof(ProblemBody))]
+internal sealed partial class MembersJson : JsonSerializerContext;

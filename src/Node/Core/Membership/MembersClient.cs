@@ -1,0 +1,138 @@
+using System.Net;
+using System.Net.Http.Headers;
+using System.Net.Sockets;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Core.Membership;
+
+/// <summary>Another node's response to a membership request.</summary>
+internal abstract record MembersReply
+{
+    private MembersReply()
+    {
+    }
+
+    /// <summary>The request succeeded, and these are the members.</summary>
+    public sealed record Done(MembersBody Members) : MembersReply;
+
+    /// <summary>The request failed for now, and may be retried.</summary>
+    public sealed record NotNow(string Why) : MembersReply;
+
+    /// <summary>The request was rejected.</summary>
+    /// <param name="Why">The reason.</param>
+    /// <param name="ByNode">Whether a node rejected it, rather than an intermediary such as a proxy.</param>
+    public sealed record Refused(string Why, bool ByNode = false) : MembersReply;
+}
+
+/// <summary>
+/// A client for <c>/v1/members</c> on other nodes, with which this node joins, lists the members and changes its
+/// addresses.
+/// </summary>
+/// <param name="security">The certificates and tokens with which nodes authenticate each other.</param>
+/// <param name="known">The members that this node knows; none before it has joined.</param>
+internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Member>> known) : IDisposable
+{
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(20);
+
+    private readonly HttpClient _http = new(security.Secure(
+        new SocketsHttpHandler
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ConnectTimeout = TimeSpan.FromSeconds(2),
+        },
+        known))
+    { Timeout = _timeLimit };
+
+    /// <summary>
+    /// Requests to become a member. It is idempotent: a node that is a member already gets the same response.
+    /// </summary>
+    public Task<MembersReply> JoinAsync(Uri at, NodeOptions options, CancellationToken token) => SendAsync(
+        HttpMethod.Post,
+        at,
+        "/v1/members",
+        new JoinBody(options.Node, Addresses.Show(options.Http), options.Peer.ToString(), MemberWords.Of(options.Promote)),
+        token);
+
+    /// <summary>Lists the members.</summary>
+    /// <param name="at">The node's API.</param>
+    /// <param name="token">Cancels the request.</param>
+    /// <param name="wait">How long it may wait for a leader.</param>
+    public Task<MembersReply> ListAsync(Uri at, CancellationToken token, string wait = "2s") =>
+        SendAsync(HttpMethod.Get, at, $"/v1/members?wait={wait}", body: null, token);
+
+    /// <summary>Changes this node's addresses in the membership.</summary>
+    public Task<MembersReply> MoveAsync(Uri at, NodeOptions options, CancellationToken token) => SendAsync(
+        HttpMethod.Patch,
+        at,
+        $"/v1/members/{options.Node}",
+        new JoinBody(Id: null, Addresses.Show(options.Http), options.Peer.ToString(), Promote: null),
+        token);
+
+    /// <inheritdoc/>
+    public void Dispose() => _http.Dispose();
+
+    private async Task<MembersReply> SendAsync(HttpMethod method, Uri at, string target, JoinBody? body, CancellationToken token)
+    {
+        try
+        {
+            using var request = new HttpRequestMessage(method, new Uri(security.AddressOf(at), target));
+            security.Authorize(request);
+            if (body is not null)
+            {
+                request.Content = new ByteArrayContent(JsonSerializer.SerializeToUtf8Bytes(body, MembersJson.Default.JoinBody));
+                request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
+            }
+
+            using var answer = await _http.SendAsync(request, token);
+            var bytes = await answer.Content.ReadAsByteArrayAsync(token);
+            return answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.Created
+                ? Read(bytes)
+                : Refusal(at, answer.StatusCode, bytes);
+        }
+        catch (Exception lost) when (lost is HttpRequestException or SocketException or IOException
+            || (lost is OperationCanceledException && !token.IsCancellationRequested))
+        {
+            return new MembersReply.NotNow($"{Addresses.Show(at)} did not respond: {OneLine.Of(lost)}");
+        }
+    }
+
+    private static MembersReply Read(byte[] bytes)
+    {
+        try
+        {
+            var members = JsonSerializer.Deserialize(bytes, MembersJson.Default.MembersBody);
+            return members is { Id: not null }
+                ? new MembersReply.Done(members)
+                : new MembersReply.Refused("it does not respond like a RaftCluster node");
+        }
+        catch (JsonException)
+        {
+            return new MembersReply.Refused("it does not respond like a RaftCluster node");
+        }
+    }
+
+    private static MembersReply Refusal(Uri at, HttpStatusCode status, byte[] bytes)
+    {
+        ProblemBody? problem = null;
+        try
+        {
+            problem = JsonSerializer.Deserialize(bytes, MembersJson.Default.ProblemBody);
+        }
+        catch (JsonException)
+        {
+            // The body came from an intermediary, so only the status counts.
+        }
+
+        var why = $"{Addresses.Show(at)} says {(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
+
+        // An unknown outcome is retried too, because joining is idempotent.
+        return (int)status >= 500 || problem is { Retryable: true } ? new MembersReply.NotNow(why)
+            : new MembersReply.Refused(why, ByNode: problem?.Code is not null);
+    }
+}

@@ -1,0 +1,14 @@
+namespace RaftCluster.Node.Core.Routing;
+
+/// <summary>The outcome of forwarding a request to the leader.</summary>
+internal enum Forwarded
+{
+    /// <summary>The leader responded, and its response was passed to the client.</summary>
+    Answered,
+
+    /// <summary>It was certainly not applied: it could not be sent, or a node that does not lead rejected it.</summary>
+    NothingDone,
+
+    /// <summary>It was sent and no response came.</summary>
+    Unknown,
+}

@@ -1,0 +1,109 @@
+using System.Collections.Frozen;
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Routing;
+
+/// <summary>
+/// Knows which tables have no leader, so that a request goes either to the leader or to the table's replicas. It
+/// reflects the definitions that this node has applied. Every request consults it, so it caches them until a definition
+/// is written. Thread-safe.
+/// </summary>
+internal sealed class TableRouter(IStateMachine store)
+{
+    private Known _known = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
+    private ImmutableHashSet<long> _droppedElsewhere = [];
+
+    /// <summary>The tables without a leader.</summary>
+    public IReadOnlyCollection<Table> Leaderless => Newest().ByName.Values;
+
+    /// <summary>The placed tables, whose rows are each on some of the members.</summary>
+    public IReadOnlyList<Table> Placed => Newest().Placed;
+
+    /// <summary>The tables without a leader that every voter has in full.</summary>
+    public IReadOnlyList<Table> OfVoters => Newest().OfVoters;
+
+    /// <summary>Finds a table without a leader.</summary>
+    /// <param name="name">Its name.</param>
+    /// <returns>
+    /// Null if the table has a leader, does not exist, or was dropped on another node, so that only the leader knows
+    /// what the name means now.
+    /// </returns>
+    public Table? FindLeaderless(string name) =>
+        Newest().ByName.GetValueOrDefault(name) is { } table && !_droppedElsewhere.Contains(table.Created) ? table : null;
+
+    /// <summary>Whether this node has applied the drop of a table without a leader.</summary>
+    /// <param name="created">The revision that created the table.</param>
+    public bool IsGone(long created) => Newest() is var known
+        && created <= known.Revision
+        && !known.ByRevision.ContainsKey(created)
+        && (known.Version > 0 || !IsDefined(created));
+
+    /// <summary>Whether this node or another one has applied the drop of the table that a revision created.</summary>
+    public bool IsDropped(long created) => _droppedElsewhere.Contains(created) || IsGone(created);
+
+    /// <summary>
+    /// Records that another node has applied a table's drop. A drop is final, because a new table of that name has
+    /// another revision.
+    /// </summary>
+    /// <remarks>It also forgets the drops that this node has applied meanwhile.</remarks>
+    public void NoteDropped(long created) =>
+        ImmutableInterlocked.Update(ref _droppedElsewhere, all => all.Except(all.Where(IsGone)).Add(created));
+
+    /// <summary>
+    /// Checks the rows directly. The first such table is visible a moment before the store raises the version, and
+    /// other nodes take "gone" as final.
+    /// </summary>
+    private bool IsDefined(long created)
+    {
+        using var rows = store.Read();
+        return rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision).Any(row => row.Created == created);
+    }
+
+    private Known Newest()
+    {
+        var known = Volatile.Read(ref _known);
+        return known.Version == store.DefinitionsVersion ? known : Read();
+    }
+
+    private Known Read()
+    {
+        // Read the version first, so that a later write causes another read.
+        var version = store.DefinitionsVersion;
+        using var rows = store.Read();
+        if (version == 0)
+        {
+            // Version 0 means that there is no table without a leader, so skip reading the definitions.
+            return _known = new Known(0, rows.Position.Revision, _known.ByName, _known.ByRevision);
+        }
+
+        var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
+            .Where(static row => row.Value.Span.IndexOf("\"leaderless\""u8) >= 0)
+            .Select(TableOf)
+            .Where(table => table.Definition.Leaderless is not null)
+            .ToArray();
+        var known = new Known(
+            version,
+            rows.Position.Revision,
+            tables.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal),
+            tables.ToFrozenDictionary(table => table.Created));
+        Volatile.Write(ref _known, known);
+        return known;
+    }
+
+    private Table TableOf(Row row) =>
+        _known.ByRevision.GetValueOrDefault(row.Created) is { } table && table.Revision == row.Revision
+            ? table
+            : Definitions.Read(Encoding.UTF8.GetString(row.Key.Span), row);
+
+    private sealed record Known(
+        long Version, long Revision, FrozenDictionary<string, Table> ByName, FrozenDictionary<long, Table> ByRevision)
+    {
+        public Table[] Placed { get; } = [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions > 0)];
+
+        public Table[] OfVoters { get; } =
+            [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions == 0)];
+    }
+}

@@ -1,0 +1,51 @@
+using System.Text;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>One column of a table.</summary>
+/// <param name="Name">Its name: 1 to 128 bytes of UTF-8 without control characters and colons.</param>
+/// <param name="Type">The type of its values.</param>
+/// <param name="Nullable">Whether a row may have no value in it.</param>
+/// <param name="Default">The value for a new row that omits the column; null for none.</param>
+/// <param name="Earlier">
+/// The JSON value that readers see in rows that are older than the column; null for none. It is fixed when the column
+/// is added, so that changing the default does not change old rows.
+/// </param>
+internal sealed record Column(string Name, ColumnType Type, bool Nullable, ColumnDefault? Default, byte[]? Earlier)
+{
+    public const int LongestName = 128;
+
+    /// <summary>The merge rule for concurrent writes. It applies only in tables whose columns are merged.</summary>
+    public ColumnRule Merge { get; init; }
+
+    /// <summary>The name in UTF-8, as stored in a row.</summary>
+    public byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(Name);
+
+    /// <summary>
+    /// Returns what is wrong with a name, or null. Colons are forbidden because one ends the name in a filter.
+    /// </summary>
+    public static string? CheckName(string name) =>
+        name.Length == 0 ? "is empty"
+        : Encoding.UTF8.GetByteCount(name) > LongestName ? $"has more than {LongestName} bytes"
+        : name.Contains(':', StringComparison.Ordinal) || name.Any(char.IsControl) ? "has a colon or a control character"
+        : null;
+}
+
+/// <summary>The value of a column in a new row that omits it.</summary>
+internal abstract record ColumnDefault
+{
+    private ColumnDefault()
+    {
+    }
+
+    /// <summary>The leader's time: <c>2026-11-22T21:45:00.123456Z</c>.</summary>
+    public sealed record Now : ColumnDefault;
+
+    /// <summary>A UUID (version 7) that the leader generates.</summary>
+    public sealed record Uuid : ColumnDefault;
+
+    /// <summary>A constant.</summary>
+    /// <param name="Json">The value, as JSON without spaces.</param>
+    public sealed record Constant(byte[] Json) : ColumnDefault;
+}

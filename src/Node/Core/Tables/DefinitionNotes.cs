@@ -1,0 +1,61 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// The notices in a response about settings that a requested definition omits. Releases differ in what an omission
+/// means, so the node reports each case in which a caller may have expected something else.
+/// </summary>
+/// <param name="Kept">The members that the table keeps although the request does not have them.</param>
+/// <param name="Warnings">Sentences for people.</param>
+internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArray<string> Warnings)
+{
+    /// <summary>Nothing to report.</summary>
+    public static DefinitionNotes None { get; } = new([], []);
+
+    /// <summary>Compares a request with its effect.</summary>
+    /// <param name="stated">The request.</param>
+    /// <param name="before">The current definition; null for a new table.</param>
+    /// <param name="after">The definition that is stored.</param>
+    public static DefinitionNotes Of(StatedDefinition stated, TableDefinition? before, TableDefinition after)
+    {
+        var kept = ImmutableArray.CreateBuilder<string>();
+        var warnings = stated.Warnings.ToBuilder();
+        if (!stated.HasSites && !after.Sites.IsEmpty)
+        {
+            kept.Add("sites");
+            warnings.Add(
+                $"the table is still shared among {string.Join(", ", after.Sites)}, so its writes and deletes reach "
+                + "all of them. To end that, state \"sites\":[]");
+        }
+
+        if (!stated.HasSites && after.Sites.IsEmpty && before is { Sites.IsEmpty: false })
+        {
+            warnings.Add("the table is no longer shared: a definition with If-Match is complete, and has no sites");
+        }
+
+        if (stated.Definition.Leaderless is not { } wanted || after.Leaderless is not { } stored)
+        {
+            return new DefinitionNotes(kept.ToImmutable(), warnings.ToImmutable());
+        }
+
+        if (stored.Partitions > 0 && wanted.N != stored.N)
+        {
+            kept.Add("leaderless.n");
+        }
+
+        if (before is null && wanted.N > 0 && stored.Partitions == 0)
+        {
+            warnings.Add(
+                "n is the number of voters, so every voter has all rows and other members have none. To place a table "
+                + "on any members, state partitions too");
+        }
+
+        if (!stated.HasTtl && before?.Leaderless?.TtlMs > 0)
+        {
+            warnings.Add("the definition has no ttl, so the table's default ttl is removed, and new rows never expire");
+        }
+
+        return new DefinitionNotes(kept.ToImmutable(), warnings.ToImmutable());
+    }
+}

@@ -1,0 +1,185 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Reads a table's definition:
+/// <code>
+/// {"columns":[{"name":"age","type":"number","nullable":true,"default":0}],"key":"given","maxRows":1000,"maxBytes":1048576}
+/// </code>
+/// Every member is optional. By default rows are any JSON objects, callers choose the keys, and columns are not nullable
+/// and have no default. A default is <c>"now"</c>, <c>"uuid"</c> or a constant. An object whose only member is
+/// <c>constant</c> wraps a constant, which may then be one of those two words. For <c>kv</c>, only the quota can be
+/// defined.
+/// </summary>
+internal static class DefinitionReader
+{
+    private static readonly string[] _notForKv = ["columns", "key", "leaderless", "sites", "conflicts", "home"];
+
+    /// <summary>Parses and validates a caller's definition, which is already known to be strict JSON.</summary>
+    /// <param name="table">The table's name, which the definition may repeat.</param>
+    /// <param name="json">The definition.</param>
+    /// <param name="definition">What was read.</param>
+    /// <returns>The validation error; null if there is none.</returns>
+    public static Fault? Read(string table, JsonElement json, out TableDefinition definition)
+    {
+        var reader = new ObjectReader(json, inTextOrder: true);
+        foreach (var name in _notForKv.Where(name => table == TableNames.KeyValue && reader.Has(name)))
+        {
+            reader.Fail(
+                name,
+                "can't be defined for kv, whose rows are bytes of any kind under any keys: "
+                + "only maxRows and maxBytes can");
+        }
+
+        if (reader.Has("history"))
+        {
+            const string Detail = "can't be specified for one table: a node's --keep-history is for all";
+            reader.Fail("history", new Fault("history", Detail, FaultKind.NotSupported));
+        }
+
+        if (reader.Text("name") is { } stated && stated != table)
+        {
+            reader.Fail("name", $"is not the name in the path, '{table}'");
+        }
+
+        var conflicts = reader.Parse<ConflictRule?>("conflicts", LeaderlessDefinition.Read, null);
+        var columns = reader.Parse<ImmutableArray<Column>>("columns", ReadColumns, default);
+        definition = new TableDefinition(columns, reader.Parse("key", ReadKey, TableKey.Given))
+        {
+            MaxRows = reader.Parse<long?>("maxRows", ReadMost, null),
+            MaxBytes = reader.Parse<long?>("maxBytes", ReadMost, null),
+            Leaderless = reader.Parse<LeaderlessSettings?>("leaderless", LeaderlessDefinition.Read, null),
+            Sites = reader.Parse<ImmutableArray<string>>("sites", SitesDefinition.Read, []),
+            Conflicts = conflicts ?? ConflictRule.Newest,
+            Homes = reader.Parse<ImmutableArray<TableHome>>("home", HomeDefinition.Read, []),
+        };
+        reader.End();
+        return reader.Fault ?? SitesDefinition.Check(definition) ?? HomeDefinition.Check(definition)
+            ?? MergeDefinition.Check(definition) ?? LeaderlessDefinition.Check(definition, conflicts);
+    }
+
+    /// <summary>Reads a default. JSON null means no default.</summary>
+    public static ColumnDefault? ReadDefault(JsonElement json) => json.ValueKind switch
+    {
+        JsonValueKind.Null => null,
+        JsonValueKind.String when json.ValueEquals("now") => new ColumnDefault.Now(),
+        JsonValueKind.String when json.ValueEquals("uuid") => new ColumnDefault.Uuid(),
+        JsonValueKind.Object when json.GetPropertyCount() == 1 && json.TryGetProperty("constant", out var constant) =>
+            new ColumnDefault.Constant(JsonText.Of(constant)),
+        _ => new ColumnDefault.Constant(JsonText.Of(json)),
+    };
+
+    private static Fault? ReadColumns(JsonElement json, out ImmutableArray<Column> columns)
+    {
+        columns = [];
+        if (json.ValueKind != JsonValueKind.Array)
+        {
+            return new Fault("", "is an array: [{\"name\":\"age\",\"type\":\"number\"}]");
+        }
+
+        if (json.GetArrayLength() > TableDefinition.MostColumns)
+        {
+            return new Fault("", $"has more than {TableDefinition.MostColumns} columns");
+        }
+
+        var read = ImmutableArray.CreateBuilder<Column>(json.GetArrayLength());
+        var names = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var item in json.EnumerateArray())
+        {
+            var place = Places.Item("", read.Count);
+            if (ReadColumn(item, out var column) is { } fault)
+            {
+                return fault.In(place);
+            }
+
+            if (!names.Add(column.Name))
+            {
+                return new Fault(Places.Member(place, "name"), $"'{column.Name}' is the name of two columns");
+            }
+
+            read.Add(column);
+        }
+
+        columns = read.MoveToImmutable();
+        return null;
+    }
+
+    private static Fault? ReadColumn(JsonElement json, out Column column)
+    {
+        var reader = new ObjectReader(json, inTextOrder: true);
+        var name = reader.Parse<string?>("name", ReadName, null);
+        var type = reader.Parse<ColumnType?>("type", ReadType, null);
+        var nullable = reader.Switch("nullable");
+        var settled = reader.Take("default") is { } value ? ReadDefault(value) : null;
+        var merge = reader.Parse("merge", MergeDefinition.Read, ColumnRule.Newest);
+        reader.End();
+        if (name is null || type is null)
+        {
+            reader.Fail(new Fault(name is null ? "name" : "type", "is missing"));
+        }
+
+        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, settled, null) { Merge = merge };
+        return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
+    }
+
+    private static Fault? CheckDefault(Column column)
+    {
+        switch (column.Default)
+        {
+            case null:
+                return null;
+            case ColumnDefault.Constant constant:
+                using (var value = JsonDocument.Parse(constant.Json, StrictJson.Options))
+                {
+                    return column.Type.Holds(value.RootElement)
+                        ? null
+                        : new Fault("default", $"is {ColumnTypes.Describe(value.RootElement)}, but the column is of type {column.Type.Name()}");
+                }
+
+            default:
+                return column.Type is ColumnType.String or ColumnType.Any
+                    ? null
+                    : new Fault("default", $"is a string when it is settled, but the column is of type {column.Type.Name()}");
+        }
+    }
+
+    private static Fault? ReadName(JsonElement json, out string? name)
+    {
+        name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
+        if (name is null)
+        {
+            return new Fault("", "is a string");
+        }
+
+        return Column.CheckName(name) is { } wrong ? new Fault("", wrong) : null;
+    }
+
+    private static Fault? ReadType(JsonElement json, out ColumnType? type)
+    {
+        var text = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
+        type = ColumnTypes.TryParse(text, out var known) ? known : null;
+        return type is not null
+            ? null
+            : new Fault("", $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}");
+    }
+
+    private static Fault? ReadMost(JsonElement json, out long? most)
+    {
+        most = WholeNumber.Of(json);
+        return json.ValueKind == JsonValueKind.Null || most >= 0 ? null : new Fault("", "is an integer from 0, or null for no limit");
+    }
+
+    private static Fault? ReadKey(JsonElement json, out TableKey key)
+    {
+        var revision = json.ValueKind == JsonValueKind.String && json.ValueEquals("revision");
+        key = revision ? TableKey.Revision : TableKey.Given;
+        return revision || (json.ValueKind == JsonValueKind.String && json.ValueEquals("given"))
+            ? null
+            : new Fault("", "is \"given\" or \"revision\"");
+    }
+}

@@ -1,0 +1,129 @@
+using System.Text.Json;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Writes table definitions as JSON that <see cref="DefinitionReader"/> can read, in the forms for callers, for other
+/// sites and for storage.
+/// </summary>
+internal static class DefinitionWriter
+{
+    private enum Form
+    {
+        Shown,
+        Listed,
+        Told,
+        Stored,
+    }
+
+    /// <summary>Writes the members that a caller sees into an open object.</summary>
+    public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, Form.Shown);
+
+    /// <summary>Writes the members for an item of the list of tables.</summary>
+    public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
+        Write(json, definition, Form.Listed);
+
+    /// <summary>The form that is sent to other sites.</summary>
+    public static byte[] Told(TableDefinition definition) => JsonText.Write(json =>
+    {
+        json.WriteStartObject();
+        Write(json, definition, Form.Told);
+        json.WriteEndObject();
+    });
+
+    /// <summary>The form that is stored in <c>$tables</c>. The same definition always gives the same bytes.</summary>
+    public static byte[] Stored(TableDefinition definition) => JsonText.Write(json =>
+    {
+        json.WriteStartObject();
+        Write(json, definition, Form.Stored);
+        json.WriteEndObject();
+    });
+
+    private static void Write(Utf8JsonWriter json, TableDefinition definition, Form form)
+    {
+        if (!definition.IsFree)
+        {
+            json.WriteStartArray("columns");
+            foreach (var column in definition.Columns)
+            {
+                Write(json, column, form);
+            }
+
+            json.WriteEndArray();
+        }
+
+        json.WriteString("key", definition.Key == TableKey.Revision ? "revision" : "given");
+        if (definition.MaxRows is { } rows)
+        {
+            json.WriteNumber("maxRows", rows);
+        }
+
+        if (definition.MaxBytes is { } bytes)
+        {
+            json.WriteNumber("maxBytes", bytes);
+        }
+
+        SitesDefinition.Write(json, definition, form == Form.Stored);
+        LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.Listed);
+        HomeDefinition.Write(json, definition, form is Form.Told or Form.Stored);
+    }
+
+    private static void Write(Utf8JsonWriter json, Column column, Form form)
+    {
+        json.WriteStartObject();
+        json.WriteString("name", column.Name);
+        json.WriteString("type", column.Type.Name());
+        json.WriteBoolean("nullable", column.Nullable);
+        if (column.Merge != ColumnRule.Newest)
+        {
+            json.WriteString("merge", column.Merge.Name());
+        }
+
+        switch (column.Default)
+        {
+            case ColumnDefault.Now:
+                json.WriteString("default", "now");
+                break;
+            case ColumnDefault.Uuid:
+                json.WriteString("default", "uuid");
+                break;
+            case ColumnDefault.Constant constant:
+                json.WritePropertyName("default");
+                Write(json, constant, form);
+                break;
+        }
+
+        if (form == Form.Stored && column.Earlier is { } earlier)
+        {
+            json.WritePropertyName(StoredDefinition.Earlier);
+            json.WriteRawValue(earlier, skipInputValidation: true);
+        }
+
+        json.WriteEndObject();
+    }
+
+    /// <summary>
+    /// Writes a constant default, wrapped in an object if it would otherwise be read as something else.
+    /// </summary>
+    private static void Write(Utf8JsonWriter json, ColumnDefault.Constant constant, Form form)
+    {
+        using var value = JsonDocument.Parse(constant.Json, StrictJson.Options);
+        var isPlain = DefinitionReader.ReadDefault(value.RootElement) is ColumnDefault.Constant read
+            && read.Json.AsSpan().SequenceEqual(constant.Json);
+        // A definition that a caller has read must be accepted for a new table too.
+        var isRejected = form is Form.Shown or Form.Listed
+            && value.RootElement.ValueKind == JsonValueKind.String
+            && DefaultSlips.IsRejected(value.RootElement.GetString()!);
+        if (isPlain && !isRejected)
+        {
+            value.RootElement.WriteTo(json);
+            return;
+        }
+
+        json.WriteStartObject();
+        json.WritePropertyName("constant");
+        value.RootElement.WriteTo(json);
+        json.WriteEndObject();
+    }
+}

@@ -1,0 +1,100 @@
+using System.Collections.Concurrent;
+using System.Collections.Frozen;
+using System.Text;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Looks up tables by name in the rows of <c>$tables</c>. Definitions seldom change, so the parsed ones are cached.
+/// Thread-safe.
+/// </summary>
+internal sealed class Definitions
+{
+    /// <summary>The bytes charged for a table in addition to its name and its stored definition.</summary>
+    public const int BytesBesideText = 256;
+
+    private static readonly FrozenDictionary<string, Table> _builtIn = new[]
+    {
+        Table.KeyValue, Table.BuiltIn(SystemTables.Tables), Table.BuiltIn(SystemTables.Leases), Table.BuiltIn(SystemTables.Locks),
+        Table.BuiltIn(SystemTables.Tokens), Table.BuiltIn(SystemTables.Devices),
+    }.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal);
+
+    private readonly ConcurrentDictionary<string, Table> _read = new(StringComparer.Ordinal);
+    private readonly Lock _gate = new();
+    private long _kept;
+    private long _live;
+
+    /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
+    public long Most { get; set; } = MemoryPlan.OfProcess.Definitions;
+
+    /// <summary>The part of the budget that the existing tables use.</summary>
+    public static long BytesIn(IRowReader rows)
+    {
+        var size = rows.SizeOf(SystemTables.Tables);
+        return size.Bytes + (size.Rows * BytesBesideText);
+    }
+
+    /// <summary>The part of the budget that one table uses, given the length of its stored definition.</summary>
+    public static long BytesOf(string name, int length) => name.Length + length + BytesBesideText;
+
+    /// <summary>Parses a row of <see cref="SystemTables.Tables"/>, without caching it.</summary>
+    public static Table Read(string name, Row row) =>
+        new(name, StoredDefinition.Read(row.Value), row.Revision, row.Created, row.Version)
+        {
+            Bytes = BytesOf(name, row.Value.Length),
+        };
+
+    /// <summary>
+    /// Finds a table in order to access its rows. For <c>kv</c> it does not look up the quota, which that does not
+    /// need.
+    /// </summary>
+    /// <param name="rows">A view of the rows.</param>
+    /// <param name="name">The table's name.</param>
+    /// <param name="revision">As of which revision.</param>
+    /// <returns>Null when there was none.</returns>
+    public Table? Find(IRowReader rows, string name, long revision) =>
+        _builtIn.TryGetValue(name, out var known) ? known : FindDefined(rows, name, revision);
+
+    /// <summary>Finds a table with its complete definition, including the quota of <c>kv</c>.</summary>
+    /// <inheritdoc cref="Find"/>
+    public Table? FindWhole(IRowReader rows, string name, long revision) =>
+        FindDefined(rows, name, revision) ?? _builtIn.GetValueOrDefault(name);
+
+    /// <summary>All tables that were defined as of a revision.</summary>
+    public IEnumerable<Table> All(IRowReader rows, long revision) => rows
+        .Range(SystemTables.Tables, KeyRange.All, revision)
+        .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
+
+    /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
+    /// <param name="name">The table's name.</param>
+    /// <param name="row">The row.</param>
+    /// <param name="rows">The row's view, used to check whether the existing tables need more than the budget.</param>
+    public Table Of(string name, Row row, IRowReader? rows = null)
+    {
+        if (_read.TryGetValue(name, out var read) && read.Revision == row.Revision)
+        {
+            return read;
+        }
+
+        var table = Read(name, row);
+        lock (_gate)
+        {
+            _kept += table.Bytes - (_read.GetValueOrDefault(name)?.Bytes ?? 0);
+            _live = rows is not null && _kept > Most ? BytesIn(rows) : _live;
+            // The cache is not notified when a table is dropped. It clears itself when it holds much more than the live
+            // tables need.
+            if (_kept > Math.Max(Most, _live) + (Most / 4))
+            {
+                _read.Clear();
+                _kept = table.Bytes;
+            }
+
+            return _read[name] = table;
+        }
+    }
+
+    private Table? FindDefined(IRowReader rows, string name, long revision) =>
+        rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(name), revision) is { } row ? Of(name, row, rows) : null;
+}

@@ -1,0 +1,64 @@
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Warns that rows keep the values of a dropped column, and show them when it is added again. Programs rely on that:
+/// an older version of a service drops a newer column each time it defines its table.
+/// </summary>
+internal static class HiddenColumns
+{
+    private const int MaximumRowsRead = 1000;
+    private const int MaximumBytesRead = 1 << 20;
+
+    /// <summary>The warnings for a change of a table's definition.</summary>
+    public static IEnumerable<string> WarningsOf(
+        IRowReader rows, string table, TableDefinition? before, TableDefinition after)
+    {
+        if (before is null || before.IsFree || after.IsFree)
+        {
+            yield break;
+        }
+
+        var dropped = Missing(before, after);
+        if (dropped.Count > 0 && (before.Leaderless is not null || rows.SizeOf(table).Rows > 0))
+        {
+            yield return $"the rows keep their values of {string.Join(", ", dropped)}, and show them if a column of "
+                + "that name is added again. To start from a default, give that column a new name";
+        }
+
+        var returning = FindStored(rows, table, Missing(after, before));
+        if (returning.Count > 0)
+        {
+            yield return $"rows still have values of {string.Join(", ", returning)} from before it was dropped, and "
+                + "show those that fit its type. To start from the default, give the column a new name";
+        }
+    }
+
+    /// <summary>The columns of one definition that the other lacks.</summary>
+    private static List<string> Missing(TableDefinition one, TableDefinition other) =>
+        [.. one.Columns.Select(static column => column.Name).Where(name => other.PlaceOf(name) < 0)];
+
+    /// <summary>
+    /// Which of the columns appear in the table's first rows. Only those are read, because defining a table must not
+    /// wait for a full scan.
+    /// </summary>
+    private static List<string> FindStored(IRowReader rows, string table, List<string> columns)
+    {
+        var stored = new HashSet<string>(StringComparer.Ordinal);
+        var bytes = 0L;
+        var first = rows.Range(table, KeyRange.All, rows.Position.Revision).Take(MaximumRowsRead);
+        foreach (var row in columns.Count > 0 ? first.TakeWhile(_ => bytes < MaximumBytesRead) : [])
+        {
+            bytes += row.Value.Length;
+            using var json = JsonDocument.Parse(row.Value, new JsonDocumentOptions { MaxDepth = int.MaxValue });
+            if (json.RootElement.ValueKind == JsonValueKind.Object)
+            {
+                stored.UnionWith(json.RootElement.EnumerateObject().Select(static member => member.Name));
+            }
+        }
+
+        return columns.FindAll(stored.Contains);
+    }
+}

@@ -1,0 +1,195 @@
+using System.Text.Json;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Reads, validates and writes the part of a definition that makes a table leaderless:
+/// <code>
+/// {"leaderless":{"w":1,"r":1,"sloppy":true,"ttl":"30m"},"conflicts":"record"}
+/// </code>
+/// Each member may be left out.
+/// </summary>
+internal static class LeaderlessDefinition
+{
+    /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
+    public static Fault? Read(JsonElement json, out LeaderlessSettings? terms)
+    {
+        var reader = new ObjectReader(json, inTextOrder: true);
+        var n = reader.Parse<int?>("n", PlacedDefinition.ReadCopies, null);
+        var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, 0);
+        var w = reader.Parse<int?>("w", ReadQuorum, null);
+        var r = reader.Parse<int?>("r", ReadQuorum, null);
+        terms = new LeaderlessSettings(w, r, reader.Switch("sloppy"), n)
+        {
+            TtlMs = reader.Parse("ttl", ReadTtl, 0L),
+            Partitions = partitions,
+        };
+        reader.End();
+        return reader.Fault;
+    }
+
+    /// <summary>Reads what a caller sent as <c>conflicts</c>.</summary>
+    public static Fault? Read(JsonElement json, out ConflictRule? rule)
+    {
+        rule = null;
+        var name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
+        var word = ConflictRules.Names.FirstOrDefault(each => each.Equals(name, StringComparison.OrdinalIgnoreCase));
+        if (ConflictRules.TryParse(word, out var known))
+        {
+            rule = known;
+            return null;
+        }
+
+        return new Fault("", $"is one of {string.Join(", ", ConflictRules.Names)}");
+    }
+
+    /// <summary>
+    /// Rejects settings that a table without a leader can't have, and conflict rules that a plain table can't have.
+    /// </summary>
+    /// <param name="definition">The definition, as far as it was read.</param>
+    /// <param name="conflicts">The specified conflict rule; null if omitted.</param>
+    public static Fault? Check(TableDefinition definition, ConflictRule? conflicts) =>
+        definition.Leaderless is null
+            ? conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty ? null
+                : new Fault("conflicts", "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]")
+        : definition.Conflicts == ConflictRule.Home ? new Fault("conflicts", "can't be home, which needs one writing cluster: a table with a leader has that")
+        : definition.Key == TableKey.Revision ? new Fault(
+            "key", "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID")
+        : definition.MaxRows is not null ? new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes")
+        : definition.MaxBytes is not null ? new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes")
+        : null;
+
+    /// <summary>
+    /// Rejects a change that adds or removes <c>leaderless</c>, or that changes a conflict rule on which the stored
+    /// rows depend.
+    /// </summary>
+    public static Fault? CheckChange(TableDefinition before, TableDefinition wanted) =>
+        before.Leaderless is null != wanted.Leaderless is null
+            ? new Fault("leaderless", before.Leaderless is null
+                ? "can't be added to a table whose rows the leader writes: make a new table"
+                : "can't be removed from a table: make a new one")
+        : before.Conflicts != wanted.Conflicts && !((before.Sites.IsEmpty || wanted.Sites.IsEmpty) && before.Leaderless is null)
+            ? new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that")
+            : null;
+
+    /// <summary>Writes the members; none for a table with a leader.</summary>
+    /// <param name="json">The output.</param>
+    /// <param name="definition">The definition.</param>
+    /// <param name="numbersOnly">
+    /// Whether "all" is written as -1. The client of 0.2.0 reads only numbers, and one table must not break its list.
+    /// </param>
+    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool numbersOnly)
+    {
+        if (definition.Leaderless is not { } terms)
+        {
+            if (!definition.Sites.IsEmpty || definition.Conflicts == ConflictRule.Merge)
+            {
+                json.WriteString("conflicts", definition.Conflicts.Name());
+            }
+
+            return;
+        }
+
+        json.WriteStartObject("leaderless");
+        if (terms is { Partitions: > 0, N: { } n })
+        {
+            json.WriteNumber("n", n);
+            json.WriteNumber("partitions", terms.Partitions);
+        }
+
+        WriteQuorum(json, "w", terms.W, numbersOnly);
+        WriteQuorum(json, "r", terms.R, numbersOnly);
+        if (terms.Sloppy)
+        {
+            json.WriteBoolean("sloppy", true);
+        }
+
+        if (terms.TtlMs > 0)
+        {
+            json.WriteString("ttl", Duration.Format(TimeSpan.FromMilliseconds(terms.TtlMs)));
+        }
+
+        json.WriteEndObject();
+        json.WriteString("conflicts", definition.Conflicts.Name());
+    }
+
+    /// <summary>Reads the members of a stored definition.</summary>
+    public static LeaderlessSettings? Stored(JsonElement definition, out ConflictRule conflicts)
+    {
+        conflicts = ConflictRule.Newest;
+        if (definition.TryGetProperty("conflicts", out var rule))
+        {
+            _ = ConflictRules.TryParse(rule.GetString(), out conflicts);
+        }
+
+        if (!definition.TryGetProperty("leaderless", out var terms))
+        {
+            return null;
+        }
+
+        return new LeaderlessSettings(
+            terms.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
+            terms.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
+            terms.TryGetProperty("sloppy", out _),
+            terms.TryGetProperty("n", out var n) ? n.GetInt32() : null)
+        {
+            Partitions = terms.TryGetProperty("partitions", out var partitions) ? partitions.GetInt32() : 0,
+            TtlMs = terms.TryGetProperty("ttl", out var ttl) ? RowTtl.Read(ttl.GetString()!) ?? 0 : 0,
+        };
+    }
+
+    /// <summary>The oldest entry format whose readers understand all of these settings.</summary>
+    public static byte FormatOf(LeaderlessSettings? terms) => terms switch
+    {
+        { Partitions: > 0 } => EntryFormats.OfPlacement,
+        { TtlMs: > 0 } => EntryFormats.OfDefaultTtl,
+        { W: LeaderlessSettings.All } or { R: LeaderlessSettings.All } => EntryFormats.OfAllCopies,
+        _ => EntryFormats.OfLeaderless,
+    };
+
+    private static Fault? ReadTtl(JsonElement json, out long milliseconds)
+    {
+        var read = json.ValueKind switch
+        {
+            JsonValueKind.Null => 0,
+            JsonValueKind.String => RowTtl.Read(json.GetString()!),
+            _ => null,
+        };
+        milliseconds = read ?? 0;
+        return read is null ? new Fault("", $"is {RowTtl.Form}") : null;
+    }
+
+    private static void WriteQuorum(Utf8JsonWriter json, string name, int? count, bool numbersOnly)
+    {
+        if (count == LeaderlessSettings.All && !numbersOnly)
+        {
+            json.WriteString(name, "all");
+        }
+        else if (count is { } number)
+        {
+            json.WriteNumber(name, number);
+        }
+    }
+
+    private static int StoredQuorum(JsonElement json) =>
+        json.ValueKind == JsonValueKind.String ? LeaderlessSettings.All : json.GetInt32();
+
+    private static Fault? ReadQuorum(JsonElement json, out int? count)
+    {
+        var word = json.ValueKind == JsonValueKind.String ? json.GetString()!.ToUpperInvariant() : null;
+        if (word is "ALL" or "MAJORITY" or "QUORUM")
+        {
+            count = word == "ALL" ? LeaderlessSettings.All : null;
+            return null;
+        }
+
+        count = WholeNumber.IntOf(json) is { } read
+            && read is >= 1 or LeaderlessSettings.All ? read : null;
+        return count is not null
+            ? null
+            : new Fault("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
+    }
+}

@@ -1,0 +1,52 @@
+using System.Text.Json;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Reads and validates the part of a definition that says how concurrent writes to a column are merged:
+/// <code>
+/// {"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"stock","type":"number","merge":"sum"}]}
+/// </code>
+/// </summary>
+internal static class MergeDefinition
+{
+    /// <summary>Reads what a caller sent as a column's <c>merge</c>.</summary>
+    public static Fault? Read(JsonElement json, out ColumnRule rule)
+    {
+        rule = ColumnRule.Newest;
+        return json.ValueKind == JsonValueKind.String && ColumnRules.TryParse(json.GetString(), out rule)
+            ? null
+            : new Fault("", $"is one of {string.Join(", ", ColumnRules.Names)}");
+    }
+
+    /// <summary>Checks that a column's type and nullability suit its merge rule.</summary>
+    public static Fault? Check(Column column)
+    {
+        var type = column.Merge switch
+        {
+            ColumnRule.Sum => ColumnType.Number,
+            ColumnRule.Set => ColumnType.Array,
+            ColumnRule.Map => ColumnType.Object,
+            _ => column.Type,
+        };
+        return type != column.Type ? new Fault("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}")
+            : column.Merge != ColumnRule.Newest && column.Nullable ? new Fault("nullable", $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value")
+            : null;
+    }
+
+    /// <summary>Checks that columns have merge rules only in a table whose conflict rule is merge.</summary>
+    public static Fault? Check(TableDefinition definition) =>
+        definition.IsFree || definition.Conflicts == ConflictRule.Merge || definition.Columns.All(static column => column.Merge == ColumnRule.Newest)
+            ? null
+            : new Fault("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
+
+    /// <summary>Whether any column has the merge rule sum.</summary>
+    public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
+
+    /// <summary>The merge rules of the columns that do not use the default, newest.</summary>
+    public static IReadOnlyDictionary<string, ColumnRule> RulesOf(TableDefinition definition) => definition.IsFree
+        ? new Dictionary<string, ColumnRule>()
+        : definition.Columns.Where(static column => column.Merge != ColumnRule.Newest).ToDictionary(static column => column.Name, static column => column.Merge, StringComparer.Ordinal);
+}

@@ -1,0 +1,211 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>Parses the value of one member. The place of an error is relative to that member.</summary>
+internal delegate Fault? ValueParser<T>(JsonElement json, out T value);
+
+/// <summary>
+/// Reads and validates the members of a JSON object in a request, each at most once. It records the first error in
+/// <see cref="Fault"/>, and values read after that are meaningless. <see cref="End"/> rejects any member that was not
+/// read.
+/// </summary>
+internal sealed class ObjectReader
+{
+    private readonly JsonElement _json;
+    private readonly List<string> _known = [];
+    private readonly bool _inTextOrder;
+    private int _taken;
+    private int _faultPosition;
+
+    /// <summary>Starts reading an object, which was already checked to be strict JSON.</summary>
+    /// <param name="json">The object.</param>
+    /// <param name="inTextOrder">
+    /// Whether to report the error that comes first in the text, instead of the first one found. A misspelled member is
+    /// then reported before the missing member that it was meant to be.
+    /// </param>
+    public ObjectReader(JsonElement json, bool inTextOrder = false)
+    {
+        if (json.ValueKind != JsonValueKind.Object)
+        {
+            Fault = new Fault("", $"is {ColumnTypes.Describe(json)}: an object is expected");
+            return;
+        }
+
+        _json = json;
+        _inTextOrder = inTextOrder;
+    }
+
+    /// <summary>The first error; null if there is none.</summary>
+    public Fault? Fault { get; private set; }
+
+    /// <summary>Whether a member is present and has not been read yet.</summary>
+    public bool Has(string name) => Find(name, out _);
+
+    /// <summary>What kind of value a member has; undefined when there is none.</summary>
+    public JsonValueKind Kind(string name) => Find(name, out var value) ? value.ValueKind : JsonValueKind.Undefined;
+
+    /// <summary>Records an error about a member, unless there is an earlier one.</summary>
+    public void Fail(string name, string detail) => Fail(name, new Fault(name, detail));
+
+    /// <summary>Notes what is wrong.</summary>
+    public void Fail(Fault fault) => Fault ??= fault;
+
+    /// <summary>Records an error, and the member that determines its position in the text.</summary>
+    public void Fail(string name, Fault fault)
+    {
+        var position = _inTextOrder ? _json.EnumerateObject().TakeWhile(member => !member.NameEquals(name)).Count() : 0;
+        if (Fault is null || position < _faultPosition)
+        {
+            Fault = fault;
+            _faultPosition = position;
+        }
+    }
+
+    /// <summary>Reads a member with a parser; returns <paramref name="absent"/> when there is none.</summary>
+    public T Parse<T>(string name, ValueParser<T> parse, T absent)
+    {
+        if (Take(name) is not { } json)
+        {
+            return absent;
+        }
+
+        if (parse(json, out var value) is { } fault)
+        {
+            Fail(name, fault.In(name));
+        }
+
+        return value;
+    }
+
+    /// <summary>Reads a value of any kind; null when the member is missing.</summary>
+    public JsonElement? Take(string name)
+    {
+        var isThere = Find(name, out var value);
+        _known.Add(name);
+        if (!isThere)
+        {
+            return null;
+        }
+
+        _taken++;
+        return value;
+    }
+
+    /// <summary>Reads a required value of any kind.</summary>
+    public JsonElement Required(string name)
+    {
+        var value = Take(name);
+        if (value is null)
+        {
+            Fail(name, "is missing");
+        }
+
+        return value ?? default;
+    }
+
+    /// <summary>Reads a string; null when the member is missing.</summary>
+    public string? Text(string name) => TakeText(name)?.GetString();
+
+    /// <summary>Reads a string as UTF-8; null when the member is missing.</summary>
+    public byte[]? Utf8(string name)
+    {
+        if (TakeText(name) is not { } value)
+        {
+            return null;
+        }
+
+        // Strict JSON is UTF-8 itself: without escapes, the text is the bytes between the quotes.
+        var text = JsonMarshal.GetRawUtf8Value(value)[1..^1];
+        return text.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(value.GetString()!) : text.ToArray();
+    }
+
+    /// <summary>Reads a Boolean; false when the member is missing.</summary>
+    public bool Switch(string name)
+    {
+        if (Take(name) is not { } value)
+        {
+            return false;
+        }
+
+        if (value.ValueKind is not (JsonValueKind.True or JsonValueKind.False))
+        {
+            Fail(name, $"is {ColumnTypes.Describe(value)}: true or false is expected");
+        }
+
+        return value.ValueKind == JsonValueKind.True;
+    }
+
+    /// <summary>Reads an integer within bounds; null when the member is missing.</summary>
+    public long? Whole(string name, long least, long most)
+    {
+        if (Take(name) is not { } value)
+        {
+            return null;
+        }
+
+        if (WholeNumber.Of(value) is { } number && number >= least && number <= most)
+        {
+            return number;
+        }
+
+        Fail(name, string.Create(CultureInfo.InvariantCulture, $"is not an integer from {least} to {most}"));
+        return null;
+    }
+
+    /// <summary>Reads bytes as base64; null when the member is missing.</summary>
+    public byte[]? Base64(string name)
+    {
+        if (TakeText(name) is not { } value)
+        {
+            return null;
+        }
+
+        // Line breaks are accepted, because base64 is often printed with them.
+        var text = value.GetString()!;
+        var bytes = new byte[text.Length];
+        if (Convert.TryFromBase64String(text, bytes, out var length))
+        {
+            return bytes[..length];
+        }
+
+        Fail(name, "is no base64");
+        return null;
+    }
+
+    /// <summary>Rejects what nobody took.</summary>
+    public void End()
+    {
+        if (_json.ValueKind != JsonValueKind.Object || _json.GetPropertyCount() == _taken)
+        {
+            return;
+        }
+
+        var unseen = _known.ToHashSet();
+        var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
+        var detail = _known.Contains(name) ? "is specified twice" : $"is unknown here{NearestName.Hint(name, _known)}";
+        Fail(name, new Fault(Places.Member("", name), detail));
+    }
+
+    private bool Find(string name, out JsonElement value)
+    {
+        value = default;
+        return _json.ValueKind == JsonValueKind.Object && !_known.Contains(name) && _json.TryGetProperty(name, out value);
+    }
+
+    private JsonElement? TakeText(string name)
+    {
+        var value = Take(name);
+        if (value is null or { ValueKind: JsonValueKind.String })
+        {
+            return value;
+        }
+
+        Fail(name, $"is {ColumnTypes.Describe(value.Value)}: a string is expected");
+        return null;
+    }
+}

@@ -1,0 +1,90 @@
+using System.Buffers;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Validates a merge patch (RFC 7396), so that the patched row fits its table whatever the row contains.
+/// </summary>
+internal static class PatchInput
+{
+    /// <summary>Reads a patch.</summary>
+    /// <param name="definition">The table's definition.</param>
+    /// <param name="json">The caller's patch, which is already known to be strict JSON.</param>
+    /// <param name="patch">The patch to propose.</param>
+    /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
+    public static Fault? Read(TableDefinition definition, JsonElement json, out byte[] patch)
+    {
+        patch = [];
+        if (RowInput.CheckObject(json) is { } wrong)
+        {
+            return wrong;
+        }
+
+        foreach (var member in json.EnumerateObject())
+        {
+            if (Check(definition, member) is { } fault)
+            {
+                return fault;
+            }
+        }
+
+        patch = JsonText.Of(json);
+        return null;
+    }
+
+    /// <summary>Validates a patch, and fills it into an operation that so far has only its table and key.</summary>
+    /// <returns>As <see cref="Read"/>.</returns>
+    public static Fault? Bind(TableDefinition definition, JsonElement json, Moment moment, ref Operation.Patch patch)
+    {
+        if (Read(definition, json, out var value) is { } fault)
+        {
+            return fault;
+        }
+
+        // A patch must not raise the state version, because that would prevent a downgrade to 0.2.0.
+        var missing = moment.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
+        var isBounded = moment.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
+        patch = patch with
+        {
+            Value = value,
+            KeepNulls = !definition.IsFree,
+            Missing = missing,
+            MaxItems = isBounded ? SharedLimits.MostItems : 0,
+        };
+        return null;
+    }
+
+    /// <summary>The defaults of added columns that a valid patch merges into, as an object; empty for none.</summary>
+    private static byte[] MissingFor(TableDefinition definition, JsonElement json)
+    {
+        ArrayBufferWriter<byte>? missing = null;
+        foreach (var member in json.EnumerateObject())
+        {
+            if (member.Value.ValueKind == JsonValueKind.Object
+                && definition.EarlierOf(member.Name).Span is [(byte)'{', _, _, ..] earlier)
+            {
+                missing ??= new ArrayBufferWriter<byte>();
+                missing.Write(missing.WrittenCount == 0 ? "{\""u8 : ",\""u8);
+                missing.Write(JsonMarshal.GetRawUtf8PropertyName(member));
+                missing.Write("\":"u8);
+                missing.Write(earlier);
+            }
+        }
+
+        return missing is null ? [] : [.. missing.WrittenSpan, (byte)'}'];
+    }
+
+    private static Fault? Check(TableDefinition definition, in JsonProperty member)
+    {
+        if (definition.IsFree)
+        {
+            return null;
+        }
+
+        var at = definition.PlaceOf(member.Name);
+        return at < 0 ? definition.Unknown(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
+    }
+}

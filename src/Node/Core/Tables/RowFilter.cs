@@ -1,0 +1,71 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>A set of column filters, all of which a row must pass.</summary>
+internal sealed class RowFilter
+{
+    private readonly List<(byte[] Column, Comparison Comparison, ReadOnlyMemory<byte> Operand, ReadOnlyMemory<byte> Text)> _terms = [];
+
+    private static readonly byte[] _null = "null"u8.ToArray();
+
+    private RowFilter()
+    {
+    }
+
+    /// <summary>Binds filters to a table's definition.</summary>
+    /// <returns>The validation error; null if there is none.</returns>
+    public static Fault? Bind(IEnumerable<Where> wheres, TableDefinition definition, out RowFilter filter)
+    {
+        filter = new RowFilter();
+        foreach (var where in wheres)
+        {
+            if (where.Bind(definition, out var operand, out var text) is { } fault)
+            {
+                return fault;
+            }
+
+            filter._terms.Add((Encoding.UTF8.GetBytes(where.Column), where.Comparison, operand, text));
+        }
+
+        return null;
+    }
+
+    /// <summary>Whether a row passes. A missing member counts as null.</summary>
+    /// <param name="row">The row's JSON object, as readers see it.</param>
+    public bool Accepts(ReadOnlyMemory<byte> row)
+    {
+        foreach (var (column, comparison, operand, text) in _terms)
+        {
+            var member = Member(row, column);
+            if (!JsonValues.Holds(member, comparison, text.IsEmpty || member.Span[0] != '"' ? operand : text))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>The JSON of a row's member; <c>null</c> when the row lacks it.</summary>
+    public static ReadOnlyMemory<byte> Member(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name)
+    {
+        var reader = new Utf8JsonReader(row.Span, new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 });
+        reader.Read();
+        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        {
+            var isIt = reader.ValueTextEquals(name);
+            reader.Read();
+            var start = (int)reader.TokenStartIndex;
+            reader.Skip();
+            if (isIt)
+            {
+                return row[start..(int)reader.BytesConsumed];
+            }
+        }
+
+        return _null;
+    }
+}

@@ -1,0 +1,135 @@
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Validates a caller's JSON and turns it into the stored row, with every column in the definition's order and defaults
+/// filled in. So if a stored row lacks a column, that column was added later.
+/// </summary>
+internal static class RowInput
+{
+    /// <summary>Reads a row.</summary>
+    /// <param name="definition">The table's definition.</param>
+    /// <param name="json">The caller's row, which is already known to be strict JSON.</param>
+    /// <param name="moment">The source of generated defaults.</param>
+    /// <param name="row">The row to store.</param>
+    /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
+    public static Fault? Read(TableDefinition definition, JsonElement json, Moment moment, out byte[] row)
+    {
+        row = [];
+        if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MostItems)) is { } wrong)
+        {
+            return wrong;
+        }
+
+        if (definition.IsFree)
+        {
+            row = JsonText.Of(json);
+            return null;
+        }
+
+        var stated = new JsonElement[definition.Columns.Length];
+        foreach (var member in json.EnumerateObject())
+        {
+            var at = definition.PlaceOf(member.Name);
+            if (at < 0)
+            {
+                return definition.Unknown(member.Name);
+            }
+
+            if (Check(definition.Columns[at], member.Value) is { } fault)
+            {
+                return fault;
+            }
+
+            stated[at] = member.Value;
+        }
+
+        return Missing(definition, stated) ?? Write(definition, stated, moment, out row);
+    }
+
+    /// <summary>Checks that a row or a patch is a JSON object.</summary>
+    public static Fault? CheckObject(in JsonElement json) =>
+        json.ValueKind == JsonValueKind.Object ? null : new Fault("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
+
+    /// <summary>Checks that a value is valid for a column.</summary>
+    public static Fault? Check(Column column, in JsonElement value)
+    {
+        if (value.ValueKind == JsonValueKind.Null)
+        {
+            return column.Nullable
+                ? null
+                : new Fault(Places.Member("", column.Name), "is null, but the column is not nullable");
+        }
+
+        if (!column.Type.Holds(value))
+        {
+            return new Fault(Places.Member("", column.Name),
+                $"is {ColumnTypes.Describe(value)}, but the column is of type {column.Type.Name()}");
+        }
+
+        return column.Merge != ColumnRule.Sum || SumParts.Takes(JsonMarshal.GetRawUtf8Value(value))
+            ? null
+            : new Fault(
+                Places.Member("", column.Name), "is a sum, and has more than 1,000 digits before or after the point");
+    }
+
+    private static Fault? Missing(TableDefinition definition, JsonElement[] stated)
+    {
+        for (var at = 0; at < stated.Length; at++)
+        {
+            var column = definition.Columns[at];
+            if (stated[at].ValueKind == JsonValueKind.Undefined && column is { Nullable: false, Default: null })
+            {
+                return new Fault(Places.Member("", column.Name), "is missing: the column is not nullable and has no default");
+            }
+        }
+
+        return null;
+    }
+
+    private static Fault? Write(TableDefinition definition, JsonElement[] stated, Moment moment, out byte[] row)
+    {
+        row = JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            for (var at = 0; at < stated.Length; at++)
+            {
+                var column = definition.Columns[at];
+                json.WritePropertyName(column.Utf8Name);
+                if (stated[at].ValueKind == JsonValueKind.Undefined)
+                {
+                    WriteDefault(json, column, moment);
+                }
+                else
+                {
+                    JsonText.WriteValue(json, stated[at]);
+                }
+            }
+
+            json.WriteEndObject();
+        });
+        return null;
+    }
+
+    private static void WriteDefault(Utf8JsonWriter json, Column column, Moment moment)
+    {
+        switch (column.Default)
+        {
+            case ColumnDefault.Now:
+                json.WriteStringValue(moment.Now);
+                break;
+            case ColumnDefault.Uuid:
+                json.WriteStringValue(moment.NewUuid());
+                break;
+            case ColumnDefault.Constant constant:
+                json.WriteRawValue(constant.Json, skipInputValidation: true);
+                break;
+            default:
+                json.WriteNullValue();
+                break;
+        }
+    }
+}

@@ -1,0 +1,78 @@
+using System.Text.Json;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Presents a stored row under its table's current definition. A row from an older definition lacks the columns that
+/// were added since, and has those that were removed. It is never rewritten in the store, but reshaped each time it is
+/// read.
+/// </summary>
+/// <remarks>Not thread-safe: it reuses its buffer from row to row.</remarks>
+internal sealed class RowShape(TableDefinition definition)
+{
+    /// <summary>The location of each column's value in the current row; the length is 0 if it is absent.</summary>
+    private readonly (int Start, int Length)[] _values = new (int, int)[definition.IsFree ? 0 : definition.Columns.Length];
+
+    /// <inheritdoc cref="TableDefinition.MostAdded"/>
+    public long MostAdded => definition.MostAdded;
+
+    /// <summary>Returns the row as readers see it.</summary>
+    /// <param name="row">The stored row.</param>
+    /// <returns>
+    /// The same bytes if nothing has to change, as for every row written under the current definition.
+    /// </returns>
+    public ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> row) =>
+        definition.IsFree || Find(row.Span) ? row : Rewrite(row);
+
+    /// <summary>Finds the columns.</summary>
+    /// <returns>Whether the row has all of them, in order, and nothing else.</returns>
+    private bool Find(ReadOnlySpan<byte> row)
+    {
+        Array.Clear(_values);
+        var isSame = true;
+        var next = 0;
+        var reader = new Utf8JsonReader(row, new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 });
+        reader.Read();
+        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        {
+            var at = next < _values.Length && reader.ValueTextEquals(definition.Columns[next].Utf8Name)
+                ? next
+                : definition.PlaceOf(reader.GetString()!);
+            isSame &= at == next;
+            next++;
+            reader.Read();
+            var (token, start) = (reader.TokenType, (int)reader.TokenStartIndex);
+            reader.Skip();
+            if (at >= 0 && IsShown(definition.Columns[at], token))
+            {
+                _values[at] = (start, (int)reader.BytesConsumed - start);
+            }
+            else
+            {
+                isSame = false;
+            }
+        }
+
+        return isSame && next == _values.Length;
+    }
+
+    /// <summary>
+    /// False for a value that a dropped column of the same name left, if it does not fit the new column.
+    /// </summary>
+    private static bool IsShown(Column column, JsonTokenType token) =>
+        column.Type.Holds(token) || (token == JsonTokenType.Null && column.Nullable);
+
+    private byte[] Rewrite(ReadOnlyMemory<byte> row) => JsonText.Write(json =>
+    {
+        json.WriteStartObject();
+        for (var at = 0; at < _values.Length; at++)
+        {
+            var column = definition.Columns[at];
+            var (start, length) = _values[at];
+            json.WritePropertyName(column.Utf8Name);
+            json.WriteRawValue(length > 0 ? row.Span.Slice(start, length) : column.Earlier ?? "null"u8, skipInputValidation: true);
+        }
+
+        json.WriteEndObject();
+    });
+}

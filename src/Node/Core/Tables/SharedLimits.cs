@@ -1,0 +1,73 @@
+using System.Text.Json;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Limits the size of a merged row of a shared table before a write enters the log. Every node of every site allocates
+/// several objects for each element while it merges, and can no longer reject the write then.
+/// </summary>
+internal static class SharedLimits
+{
+    /// <summary>
+    /// The maximum number of columns, elements and members of a row: 64 for each MiB of the heap, as in tables without
+    /// a leader.
+    /// </summary>
+    public static long MostItems { get; } = MemoryPlan.OfProcess.MergedItems;
+
+    /// <summary>Rejects a complete row that exceeds the limit.</summary>
+    public static Fault? CheckRow(TableDefinition definition, JsonElement row, long most) =>
+        IsBounded(definition) && MergedItems.Count(definition.Forms, row) > most ? TooMany(most) : null;
+
+    /// <summary>Rejects patches that would grow one row beyond the limit.</summary>
+    public static Fault? CheckPatches(
+        IRowReader rows, TableDefinition definition, IReadOnlyList<Operation.Patch> patches, long most)
+    {
+        if (!IsBounded(definition))
+        {
+            return null;
+        }
+
+        var value = rows.Get(patches[0].Table, patches[0].Key.Span, rows.Position.Revision)?.Value ?? "{}"u8.ToArray();
+        if (value.Length + patches.Sum(static patch => patch.Value.Length + patch.Missing.Length) <= most)
+        {
+            return null;
+        }
+
+        var allowed = Math.Max(most, Count(definition, value));
+        foreach (var patch in patches)
+        {
+            using var before = JsonDocument.Parse(value, StrictJson.Options);
+            using var change = JsonDocument.Parse(patch.Value, StrictJson.Options);
+            value = MergePatch.Apply(before.RootElement, change.RootElement, patch.KeepNulls, patch.Missing);
+            if (Count(definition, value) > allowed)
+            {
+                return TooMany(most);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Checks the patches in a branch of a transaction. Patches of the same row count together.</summary>
+    public static Fault? CheckBranch(
+        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long most) => branch
+        .OfType<Operation.Patch>()
+        .GroupBy(static patch => (patch.Table, Convert.ToHexString(patch.Key.Span)))
+        .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], most))
+        .FirstOrDefault(static fault => fault is not null);
+
+    /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
+    public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json) =>
+        MergedItems.Count(definition.Forms, json);
+
+    /// <summary>Whether the limit applies to a table.</summary>
+    public static bool IsBounded(TableDefinition definition) =>
+        definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
+
+    private static Fault TooMany(long most) => new("", MergedItems.Excess(most), FaultKind.TooLong);
+}

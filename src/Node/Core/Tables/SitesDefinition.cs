@@ -1,0 +1,135 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>A cluster's local metadata about a table that it shares.</summary>
+/// <param name="Edition">
+/// Increases when the definition changes. All sites adopt the definition with the highest edition.
+/// </param>
+/// <param name="Since">The last revision before the sharing.</param>
+/// <param name="Base">
+/// The origin id of the rows that existed at that revision. Each sharing generates a new one.
+/// </param>
+/// <param name="IsHeld">Whether this site must hear from all others before it writes the rows whose home it is.</param>
+internal readonly record struct TableSharing(long Edition, long Since, ulong Base, bool IsHeld = false);
+
+/// <summary>
+/// Reads, validates and writes the part of a definition that shares a table among several clusters:
+/// <code>
+/// {"sites":["eu","us"],"conflicts":"newest"}
+/// </code>
+/// </summary>
+internal static class SitesDefinition
+{
+    public const int Most = 8;
+
+    /// <summary>Reads what a caller sent as <c>sites</c>.</summary>
+    public static Fault? Read(JsonElement json, out ImmutableArray<string> sites)
+    {
+        sites = [];
+        if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 1 or > Most)
+        {
+            return new Fault("", $"is a list of 2 to {Most} names of sites: [\"eu\",\"us\"]; or [] to end the sharing");
+        }
+
+        var names = ImmutableArray.CreateBuilder<string>();
+        foreach (var item in json.EnumerateArray())
+        {
+            var name = item.ValueKind == JsonValueKind.String ? item.GetString()! : "";
+            if (!NodeName.IsValid(name) || names.Contains(name))
+            {
+                return new Fault(Places.Item("", names.Count), names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}");
+            }
+
+            names.Add(name);
+        }
+
+        sites = names.ToImmutable();
+        return null;
+    }
+
+    /// <summary>Rejects settings that a shared table can't have.</summary>
+    public static Fault? Check(TableDefinition definition) =>
+        definition.Sites.IsEmpty ? null
+        : definition.Leaderless is not null ? new Fault("sites", "can't share a table without a leader: a table is one of the two")
+        : definition.Key == TableKey.Revision ? new Fault("key", "can't be revision in a shared table: two sites would make the same keys")
+        : null;
+
+    /// <summary>Whether two definitions are equal apart from their sites and homes.</summary>
+    public static bool IsSameShape(TableDefinition one, TableDefinition other) =>
+        DefinitionWriter.Told(one with { Homes = other.Homes, Sites = other.Sites }).AsSpan().SequenceEqual(DefinitionWriter.Told(other));
+
+    /// <summary>The definition after a site has left. With no other site left, the table is a plain one.</summary>
+    public static TableDefinition Without(TableDefinition definition, string site, string own) => definition.Sites.Remove(site) is { Length: > 1 } rest
+        ? definition with { Sites = rest, Sharing = definition.Sharing with { Edition = definition.Sharing.Edition + (rest[0] == own ? 1 : 0) } }
+        : Unshared(definition);
+
+    /// <summary>The definition of a table that is no longer shared.</summary>
+    public static TableDefinition Unshared(TableDefinition definition) => definition with
+    {
+        Sites = [],
+        Sharing = default,
+        Homes = [],
+        Conflicts = default,
+        Columns = definition.IsFree
+            ? default(ImmutableArray<Column>)
+            : [.. definition.Columns.Select(static column => column with { Merge = default })],
+    };
+
+    /// <summary>The entry format in which a definition is written, if it is or was of a shared table.</summary>
+    public static byte EntryFormatOf(TableDefinition definition) => definition switch
+    {
+        { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
+        { Sharing.IsHeld: true } => EntryFormats.OfHeldHomes,
+        _ => EntryFormats.OfLeaderless,
+    };
+
+    /// <summary>Writes the member; nothing for a table that is not shared.</summary>
+    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool stored)
+    {
+        if (definition.Sites.IsEmpty)
+        {
+            return;
+        }
+
+        json.WriteStartArray("sites");
+        foreach (var site in definition.Sites)
+        {
+            json.WriteStringValue(site);
+        }
+
+        json.WriteEndArray();
+        if (stored)
+        {
+            json.WriteStartObject("sharing");
+            json.WriteNumber("edition", definition.Sharing.Edition);
+            json.WriteNumber("since", definition.Sharing.Since);
+            json.WriteString("base", definition.Sharing.Base.ToString("x16", CultureInfo.InvariantCulture));
+            if (definition.Sharing.IsHeld)
+            {
+                json.WriteBoolean("held", true);
+            }
+
+            json.WriteEndObject();
+        }
+    }
+
+    /// <summary>Reads what only a stored definition says of its sharing.</summary>
+    public static TableSharing StoredSharing(JsonElement definition) => definition.TryGetProperty("sharing", out var sharing)
+        ? new TableSharing(
+            sharing.GetProperty("edition").GetInt64(),
+            sharing.GetProperty("since").GetInt64(),
+            ulong.Parse(
+                sharing.GetProperty("base").GetString()!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
+            sharing.TryGetProperty("held", out _))
+        : default;
+
+    /// <summary>Reads the member of a stored definition.</summary>
+    public static ImmutableArray<string> Stored(JsonElement definition) =>
+        definition.TryGetProperty("sites", out var sites) ? [.. sites.EnumerateArray().Select(static site => site.GetString()!)] : [];
+}

@@ -1,0 +1,232 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using System.Text.Unicode;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// Rejects JSON that is grammatical, but that parsers could read differently: duplicate members (some take the first
+/// and some the last), unpaired surrogates, numbers longer than any sum, and nesting deeper than some parsers allow.
+/// </summary>
+internal static class StrictJson
+{
+    /// <summary>
+    /// The maximum nesting of objects and arrays. It is well below the 64 that most parsers allow, because responses
+    /// nest the rows further.
+    /// </summary>
+    public const int MaximumDepth = 48;
+
+    /// <summary>The maximum length of a number: that of the longest sum, with its sign and point.</summary>
+    public const int LongestNumber = 2002;
+
+    /// <summary>The maximum absolute value of an exponent.</summary>
+    public const int LargestExponent = 400;
+
+    /// <summary>
+    /// The maximum number of values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that
+    /// doubles, and the pool keeps every size of that buffer for each thread.
+    /// </summary>
+    private static readonly long _mostTokens = MemoryPlan.OfProcess.JsonTokens;
+
+    /// <summary>The parser options for requests: no comments, and no trailing commas.</summary>
+    public static JsonDocumentOptions Options { get; } = new() { MaxDepth = MaximumDepth + 8 };
+
+    /// <summary>Returns the first validation error.</summary>
+    /// <param name="json">The text.</param>
+    /// <returns>Null when there is none.</returns>
+    public static Fault? Check(ReadOnlySpan<byte> json) => Check(json, _mostTokens);
+
+    /// <summary>Returns the first validation error, with a given limit on values, names and brackets.</summary>
+    public static Fault? Check(ReadOnlySpan<byte> json, long mostTokens)
+    {
+        if (!Utf8.IsValid(json))
+        {
+            return new Fault("", $"is not UTF-8 (byte {FirstInvalid(json)})");
+        }
+
+        var walk = new Walk();
+        var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaximumDepth + 8 });
+        try
+        {
+            for (var tokens = 1L; reader.Read(); tokens++)
+            {
+                if (tokens > mostTokens)
+                {
+                    return new Fault(
+                        "",
+                        $"has more than {mostTokens} values, names and brackets, which is the most with this node's "
+                        + "memory: send it in parts, or give the nodes more memory",
+                        FaultKind.TooLong);
+                }
+
+                if (walk.See(ref reader) is { } fault)
+                {
+                    return fault;
+                }
+            }
+
+            return null;
+        }
+        catch (JsonException malformed)
+        {
+            return new Fault(walk.Place, string.Create(
+                CultureInfo.InvariantCulture,
+                $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"));
+        }
+    }
+
+    private static int FirstInvalid(ReadOnlySpan<byte> text)
+    {
+        var at = 0;
+        while (Rune.DecodeFromUtf8(text[at..], out _, out var length) == OperationStatus.Done)
+        {
+            at += length;
+        }
+
+        return at + 1;
+    }
+
+    /// <summary>Tracks the current path, and the member names seen in each enclosing object.</summary>
+    private sealed class Walk
+    {
+        private readonly Stack<Level> _levels = new();
+
+        /// <summary>The name sets of finished objects, for reuse.</summary>
+        private readonly Stack<HashSet<string>> _spare = new();
+
+        public string Place
+        {
+            get
+            {
+                var place = "";
+                foreach (var level in _levels.Reverse())
+                {
+                    place = level.Names is null ? Places.Item(place, Math.Max(0, level.At))
+                        : level.Name is null ? place
+                        : Places.Member(place, level.Name);
+                }
+
+                return place;
+            }
+        }
+
+        public Fault? See(ref Utf8JsonReader reader)
+        {
+            switch (reader.TokenType)
+            {
+                case JsonTokenType.PropertyName:
+                    return SeeName(ref reader);
+                case JsonTokenType.StartObject:
+                    return Begin(_spare.TryPop(out var names) ? names : new HashSet<string>(StringComparer.Ordinal));
+                case JsonTokenType.StartArray:
+                    return Begin(names: null);
+                case JsonTokenType.EndObject or JsonTokenType.EndArray:
+                    End();
+                    return null;
+                case JsonTokenType.String:
+                    Count();
+                    return IsText(ref reader, out _) ? null : new Fault(Place, "has half of a surrogate pair, which is no text");
+                case JsonTokenType.Number:
+                    Count();
+                    return CheckNumber(reader.ValueSpan) is { } wrong ? new Fault(Place, wrong) : null;
+                default:
+                    Count();
+                    return null;
+            }
+        }
+
+        private Fault? Begin(HashSet<string>? names)
+        {
+            Count();
+            if (_levels.Count == MaximumDepth)
+            {
+                return new Fault(Place, $"nests deeper than {MaximumDepth} objects and arrays");
+            }
+
+            _levels.Push(new Level(names));
+            return null;
+        }
+
+        private void End()
+        {
+            if (_levels.Pop().Names is { } names)
+            {
+                names.Clear();
+                _spare.Push(names);
+            }
+        }
+
+        private Fault? SeeName(ref Utf8JsonReader reader)
+        {
+            var level = _levels.Peek();
+            if (!IsText(ref reader, out var name))
+            {
+                return new Fault(Place, "has a member whose name has half of a surrogate pair, which is no text");
+            }
+
+            level.Name = name;
+            return level.Names!.Add(name) ? null : new Fault(Place, "is there twice");
+        }
+
+        /// <summary>Counts an item, when the innermost level is an array.</summary>
+        private void Count()
+        {
+            if (_levels.TryPeek(out var level))
+            {
+                level.At++;
+            }
+        }
+
+        private static bool IsText(ref Utf8JsonReader reader, out string text)
+        {
+            text = "";
+            if (!reader.ValueIsEscaped && reader.TokenType == JsonTokenType.String)
+            {
+                return true;
+            }
+
+            try
+            {
+                text = reader.GetString()!;
+                return true;
+            }
+            catch (InvalidOperationException)
+            {
+                return false;
+            }
+        }
+    }
+
+    private static string? CheckNumber(ReadOnlySpan<byte> number)
+    {
+        if (number.Length > LongestNumber)
+        {
+            return $"is a number of {number.Length} characters: at most {LongestNumber} are kept";
+        }
+
+        var mark = number.IndexOfAny((byte)'e', (byte)'E');
+        if (mark < 0)
+        {
+            return null;
+        }
+
+        var isBounded = int.TryParse(number[(mark + 1)..], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var exponent)
+            && Math.Abs((long)exponent) <= LargestExponent;
+        return isBounded ? null : $"is a number beyond bounds: its exponent is at most {LargestExponent}, and at least -{LargestExponent}";
+    }
+
+    private sealed class Level(HashSet<string>? names)
+    {
+        /// <summary>The names so far; null in an array.</summary>
+        public HashSet<string>? Names => names;
+
+        /// <summary>The member that is being read.</summary>
+        public string? Name { get; set; }
+
+        /// <summary>The item that is being read.</summary>
+        public int At { get; set; } = -1;
+    }
+}

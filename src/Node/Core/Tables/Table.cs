@@ -1,0 +1,32 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>A table and its definition, as of a revision.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Definition">Its definition. Built-in tables accept any JSON object.</param>
+/// <param name="Revision">The revision of its definition; 0 for built-in tables, except <c>kv</c> with a quota.</param>
+/// <param name="Created">The revision that created it; 0 if it has no stored definition.</param>
+/// <param name="Version">How often it was defined since; 0 if it has no stored definition.</param>
+internal sealed record Table(string Name, TableDefinition Definition, long Revision, long Created, long Version)
+{
+    /// <summary>The built-in table of opaque values.</summary>
+    public static Table KeyValue { get; } = BuiltIn(TableNames.KeyValue);
+
+    /// <summary>The part of the budget of definitions that it uses; 0 if it has no stored definition.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>Whether the rows hold bytes of any kind, not JSON objects.</summary>
+    public bool IsOpaque => Name == TableNames.KeyValue;
+
+    /// <summary>Whether the table exists without being defined. For <c>kv</c>, only a quota can be defined.</summary>
+    public bool IsBuiltIn => Revision == 0 || IsOpaque;
+
+    /// <summary>
+    /// The requirement that makes a transaction fail if this definition has changed; null for a built-in table.
+    /// </summary>
+    public TableRequirement? Requirement => IsBuiltIn ? null : new TableRequirement(Name, Revision);
+
+    /// <summary>Creates a built-in table.</summary>
+    public static Table BuiltIn(string name) => new(name, TableDefinition.Free, 0, 0, 0);
+}

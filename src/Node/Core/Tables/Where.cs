@@ -1,0 +1,88 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// A filter on one column, as callers write it: <c>column:op:value</c>. The column's type decides how the value is
+/// read: as text for strings, and as JSON otherwise. In a column of any type, or a table without columns, a row's
+/// string is compared with the value as text, and anything else with the value as JSON. <c>null</c> matches null in
+/// every column, and text in double quotes is always a JSON string.
+/// </summary>
+/// <param name="Column">The column's name.</param>
+/// <param name="Comparison">How its value is compared.</param>
+/// <param name="Text">The operand, as the caller wrote it.</param>
+internal sealed record Where(string Column, Comparison Comparison, string Text)
+{
+    /// <summary>The expected form of a filter, for error messages.</summary>
+    public const string Form = "column:op:value, op being one of eq, ne, lt, le, gt, ge";
+
+    public static readonly string[] Operators = ["eq", "ne", "lt", "le", "gt", "ge"];
+
+    /// <summary>Reads a filter.</summary>
+    /// <returns>Null if the text is not a filter.</returns>
+    public static Where? Parse(string text)
+    {
+        var column = text.IndexOf(':', StringComparison.Ordinal);
+        var end = column < 0 ? -1 : text.IndexOf(':', column + 1);
+        return column > 0 && end > 0 && TryParse(text[(column + 1)..end], out var comparison)
+            ? new Where(text[..column], comparison, text[(end + 1)..])
+            : null;
+    }
+
+    /// <summary>Reads the name of a comparison.</summary>
+    public static bool TryParse(string? name, out Comparison comparison)
+    {
+        var at = Array.IndexOf(Operators, name);
+        comparison = (Comparison)(at + 1);
+        return at >= 0;
+    }
+
+    /// <summary>Turns the text into the JSON that a table's rows are compared with.</summary>
+    /// <param name="definition">The table's definition.</param>
+    /// <param name="operand">The JSON.</param>
+    /// <param name="text">The operand to use instead if the row's value is a string; empty to use the same.</param>
+    /// <returns>The validation error; null if there is none.</returns>
+    public Fault? Bind(TableDefinition definition, out ReadOnlyMemory<byte> operand, out ReadOnlyMemory<byte> text)
+    {
+        text = default;
+        operand = "null"u8.ToArray();
+        var type = ColumnType.Any;
+        if (!definition.IsFree)
+        {
+            var at = definition.PlaceOf(Column);
+            if (at < 0)
+            {
+                return definition.Unknown(Column);
+            }
+
+            type = definition.Columns[at].Type;
+        }
+
+        if (Text == "null")
+        {
+            text = type == ColumnType.Any ? "\"null\""u8.ToArray() : default(ReadOnlyMemory<byte>);
+            return null;
+        }
+
+        var json = Encoding.UTF8.GetBytes(Text);
+        if (StrictJson.Check(json) is null && Fits(type, json))
+        {
+            operand = json;
+            text = type == ColumnType.Any && json[0] != '"' ? JsonText.Write(writer => writer.WriteStringValue(Text)) : default;
+            return null;
+        }
+
+        operand = JsonText.Write(writer => writer.WriteStringValue(Text));
+        return type is ColumnType.String or ColumnType.Any
+            ? null
+            : new Fault(Column, $"is compared with '{Text}', which is not JSON of type {type.Name()}");
+    }
+
+    private static bool Fits(ColumnType type, byte[] json)
+    {
+        using var value = JsonDocument.Parse(json, StrictJson.Options);
+        return type.Holds(value.RootElement);
+    }
+}

@@ -1,0 +1,242 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Features.Devices;
+
+/// <summary>
+/// Builds the transaction for a device's upload from the tables' definitions on the leader. It checks access and types
+/// for each write, and leaves everything that depends on rows to the state machine.
+/// </summary>
+internal sealed class UploadBinding(RequestContext request, UploadInput input, IRowReader rows)
+{
+    /// <summary>
+    /// The maximum number of bytes that definitions and generated values may add to an upload's entry.
+    /// </summary>
+    private const int MostAdded = 2 << 20;
+
+    private const int LongestDetail = 300;
+
+    /// <summary>
+    /// The quota of a token that is not an administrator's: the number of its devices, and the bytes of their stored
+    /// rejections.
+    /// </summary>
+    private const long MaximumDevices = 100_000;
+    private const long MaximumOutcomeBytes = 2 << 20;
+
+    private static readonly byte[] _null = "null"u8.ToArray();
+
+    private static readonly (JsonValueKind Kind, JsonTokenType Token)[] _kinds =
+    [
+        (JsonValueKind.Object, JsonTokenType.StartObject), (JsonValueKind.Array, JsonTokenType.StartArray),
+        (JsonValueKind.String, JsonTokenType.String), (JsonValueKind.Number, JsonTokenType.Number),
+        (JsonValueKind.True, JsonTokenType.True), (JsonValueKind.False, JsonTokenType.False),
+    ];
+
+    private readonly Moment _moment = request.TakeMoment();
+    private readonly OrderedDictionary<string, Table?> _found = new(StringComparer.Ordinal);
+    private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
+    private long _added;
+
+    /// <summary>The transaction to propose.</summary>
+    public Transaction Bind()
+    {
+        var refused = ImmutableArray.CreateBuilder<UploadRefusal>();
+        var writes = ImmutableArray.CreateBuilder<UploadedWrite>(input.Writes.Length);
+        foreach (var write in input.Writes)
+        {
+            var bound = new List<UploadRow>(write.Rows.Length);
+            if (Bind(write, bound) is var (kind, detail))
+            {
+                refused.Add(new UploadRefusal(writes.Count, bound.Count, kind, Shortened(detail), []));
+                bound.Clear();
+            }
+
+            writes.Add(new UploadedWrite(write.Wins, [.. bound]));
+        }
+
+        var upload = new Operation.Upload(
+            SenderOf(), request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. refused]);
+
+        // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
+        var required = _found.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
+        return new Transaction([.. required], [], [upload], []);
+    }
+
+    private static string Shortened(string detail) => detail.Length <= LongestDetail
+        ? detail
+        : string.Concat(detail.EnumerateRunes().Take(LongestDetail)) + "…";
+
+    private static string? CheckForm(StatedRow row) => row switch
+    {
+        { Table: TableNames.KeyValue } => "kv has no columns to merge: use a table",
+        _ when (TableChecks.Check("table", row.Table) ?? TableChecks.CheckWritable("table", row.Table)
+            ?? Keys.Check("key", row.Key, mayBeEmpty: false, row.Table)) is { } problem => problem.Detail,
+        { Base: null, Value: null } => "base and value are both null",
+        { Base.ValueKind: not JsonValueKind.Object } => "base is a JSON object, or null for an insert",
+        { Value.ValueKind: not JsonValueKind.Object } => "value is a JSON object, or null for a delete",
+        _ => null,
+    };
+
+    /// <summary>
+    /// Checks only the columns that changed, so that an app may continue to send a column that was removed.
+    /// </summary>
+    private static Fault? CheckColumns(TableDefinition definition, JsonElement? seen, JsonElement value)
+    {
+        Dictionary<string, JsonElement>? before = null;
+        foreach (var member in value.EnumerateObject())
+        {
+            var at = definition.PlaceOf(member.Name);
+            if (at >= 0 && RowInput.Check(definition.Columns[at], member.Value) is null)
+            {
+                continue;
+            }
+
+            before ??= seen?.EnumerateObject().ToDictionary(static one => one.Name, static one => one.Value) ?? [];
+            var isUnchanged = before.TryGetValue(member.Name, out var old)
+                ? JsonElement.DeepEquals(old, member.Value)
+                : at < 0 && member.Value.ValueKind == JsonValueKind.Null;
+            if (!isUnchanged)
+            {
+                return at < 0 ? definition.Unknown(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
+            }
+        }
+
+        return SharedLimits.CheckRow(definition, value, SharedLimits.MostItems);
+    }
+
+    private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;
+
+    private static byte[] TextOf(JsonElement? json) => json is { } value ? JsonText.Of(value) : [];
+
+    private UploadSender? SenderOf()
+    {
+        if (input.Sender is not { } sender
+            || request.Caller is not { Right: not Right.Admin } caller
+            || _moment.StateVersion < EntryFormats.OfDeviceQuotas)
+        {
+            return input.Sender;
+        }
+
+        return sender with { Limit = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes) };
+    }
+
+    private (RefusalKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
+    {
+        var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
+        foreach (var row in write.Rows)
+        {
+            if (CheckForm(row) is { } wrong)
+            {
+                return (RefusalKind.Malformed, wrong);
+            }
+
+            if (RequestAccess.OfKeys(request, TouchedKeys.Row(row.Table, row.Key, writes: true)) is { } forbidden)
+            {
+                return (RefusalKind.Forbidden, forbidden.Detail);
+            }
+
+            if (named?.Add((row.Table, Encoding.UTF8.GetString(row.Key))) == false)
+            {
+                return (RefusalKind.Malformed, "the write names this row twice");
+            }
+
+            if (Bind(row, bound) is { } refusal)
+            {
+                return refusal;
+            }
+        }
+
+        return null;
+    }
+
+    private (RefusalKind, string)? Bind(StatedRow row, List<UploadRow> bound)
+    {
+        if (!_found.TryGetValue(row.Table, out var table))
+        {
+            _found[row.Table] = table = request.Node.Definitions.Find(rows, row.Table, rows.Position.Revision);
+        }
+
+        if (table?.Definition is not { } definition)
+        {
+            return (RefusalKind.TableAbsent, TableChecks.Absent(row.Table).Detail);
+        }
+
+        if (definition.Leaderless is not null)
+        {
+            return (RefusalKind.Malformed, $"{row.Table} has no leader, which uploads need");
+        }
+
+        byte[] generated = [];
+        if (!definition.IsFree && row.Value is { } value)
+        {
+            if (CheckColumns(definition, row.Base, value) is { } fault)
+            {
+                return (RefusalKind.Malformed, Refusals.OfInput(fault.In("value")).Detail);
+            }
+
+            generated = Generate(definition);
+        }
+
+        var isListed = _tables.ContainsKey(row.Table);
+        var added = generated.Length + (isListed ? 0 : LengthOf(definition));
+        if (_added + added > MostAdded)
+        {
+            return (RefusalKind.TooLarge, "the upload's definitions and defaults have more than 2 MiB");
+        }
+
+        _added += added;
+        if (!isListed)
+        {
+            _tables[row.Table] = new UploadTable(
+                row.Table,
+                definition.IsFree ? default(ImmutableArray<TableColumn>) : [.. definition.Columns.Select(ColumnOf)],
+                MakesKeys: definition.Key == TableKey.Revision);
+        }
+
+        bound.Add(new UploadRow(_tables.IndexOf(row.Table), row.Key, TextOf(row.Base), TextOf(row.Value), generated));
+        return null;
+
+        static long LengthOf(TableDefinition definition) => definition.IsFree ? 0 : definition.Columns.Sum(
+            static column => 16L + column.Utf8Name.Length + (column.Earlier?.Length ?? 0)
+                + ((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0));
+    }
+
+    private TableColumn ColumnOf(Column column)
+    {
+        var kinds = _kinds.Where(kind => column.Type.Holds(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
+        var byDefault = column.Default switch
+        {
+            ColumnDefault.Constant constant => constant.Json,
+            null when column.Nullable => _null,
+            _ => [],
+        };
+
+        // Without a device, retries are not recognized, so one would add to a sum again.
+        return new TableColumn(
+            column.Name,
+            input.Sender is null ? ColumnRule.Newest : column.Merge,
+            (byte)(kinds | (column.Nullable ? 1 << (int)JsonValueKind.Null : 0)),
+            column.Earlier,
+            byDefault,
+            IsGenerated(column));
+    }
+
+    private byte[] Generate(TableDefinition definition) => !definition.Columns.Any(IsGenerated)
+        ? []
+        : JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            foreach (var column in definition.Columns.Where(IsGenerated))
+            {
+                json.WriteString(
+                    column.Utf8Name, column.Default is ColumnDefault.Now ? _moment.Now : _moment.NewUuid());
+            }
+
+            json.WriteEndObject();
+        });
+}

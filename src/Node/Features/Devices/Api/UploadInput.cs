@@ -1,0 +1,120 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Devices;
+
+/// <summary>A change of one row, as a device sends it. It is checked against its table later.</summary>
+/// <param name="Table">The table's name.</param>
+/// <param name="Key">The row's key.</param>
+/// <param name="Base">The row as the device saw it; null for an insert.</param>
+/// <param name="Value">The row after the device's change; null for a delete.</param>
+internal sealed record StatedRow(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
+
+/// <summary>Rows that change atomically, as a device sends them.</summary>
+internal sealed record StatedWrite(string Id, bool Wins, StatedRow[] Rows);
+
+/// <summary>The parsed body of an upload. It is valid only as long as the JSON that it was read from.</summary>
+/// <param name="Sender">The device; null if the upload names none, and so is not recorded.</param>
+/// <param name="Writes">The writes, in order.</param>
+internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
+{
+    /// <summary>The maximum number of rows in all writes together, which also limits the number of writes.</summary>
+    public const int MostRows = 1000;
+
+    /// <summary>The maximum length of a device's id and of a write's id, in characters.</summary>
+    public const int LongestId = 1024;
+
+    /// <summary>Reads a body.</summary>
+    /// <returns>The error; null if the body is well-formed.</returns>
+    public static Fault? Read(JsonElement json, ReadOnlySpan<byte> body, out UploadInput input)
+    {
+        var reader = new ObjectReader(json);
+        var (device, number) = (ReadId(reader, "device"), reader.Whole("number", 0, long.MaxValue - 1));
+        if (device is null != number is null)
+        {
+            reader.Fail(device is null ? "device" : "number", "is missing: device and number go together");
+        }
+
+        var writes = ReadList(reader, "writes", ReadWrite);
+        reader.End();
+        if (writes.Sum(static write => write.Rows.Length) > MostRows)
+        {
+            reader.Fail(new Fault("writes", $"have more than {MostRows} rows together", FaultKind.TooLong));
+        }
+
+        // Only a hash is stored: a reader of $devices must not learn an id, because the id alone identifies a device.
+        var key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(device ?? "")));
+        var sender = number is { } stated
+            ? new UploadSender(Encoding.ASCII.GetBytes(key), stated, Hash128.Read(SHA256.HashData(body)))
+            : null;
+        input = new UploadInput(sender, writes);
+        return reader.Fault;
+    }
+
+    private static StatedWrite ReadWrite(ObjectReader reader) => new(
+        Required(reader, "id", ReadId(reader, "id")) ?? "", reader.Switch("wins"), ReadList(reader, "rows", ReadRow));
+
+    private static StatedRow ReadRow(ObjectReader reader) => new(
+        Required(reader, "table", reader.Text("table")) ?? "",
+        Required(reader, "key", reader.Utf8("key")) ?? [],
+        UnlessNull(reader.Take("base")),
+        UnlessNull(reader.Required("value")));
+
+    private static JsonElement? UnlessNull(JsonElement? json) => json?.ValueKind == JsonValueKind.Null ? null : json;
+
+    private static T? Required<T>(ObjectReader reader, string name, T? value)
+        where T : class
+    {
+        if (value is null)
+        {
+            reader.Fail(name, "is missing");
+        }
+
+        return value;
+    }
+
+    private static string? ReadId(ObjectReader reader, string name)
+    {
+        var id = reader.Text(name);
+        if (id is { Length: 0 or > LongestId })
+        {
+            reader.Fail(name, $"has 1 to {LongestId} characters");
+        }
+
+        return id;
+    }
+
+    private static T[] ReadList<T>(ObjectReader reader, string name, Func<ObjectReader, T> read)
+    {
+        var list = reader.Required(name);
+        if (list.ValueKind != JsonValueKind.Array)
+        {
+            reader.Fail(name, "is no array");
+            return [];
+        }
+
+        if (list.GetArrayLength() > MostRows)
+        {
+            reader.Fail(new Fault(name, $"has more than {MostRows} items", FaultKind.TooLong));
+            return [];
+        }
+
+        var items = new List<T>(list.GetArrayLength());
+        foreach (var json in list.EnumerateArray())
+        {
+            var item = new ObjectReader(json);
+            items.Add(read(item));
+            item.End();
+            if (item.Fault is { } fault)
+            {
+                reader.Fail(fault.In(Places.Item(name, items.Count - 1)));
+                return [];
+            }
+        }
+
+        return [.. items];
+    }
+}

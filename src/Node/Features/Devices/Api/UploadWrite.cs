@@ -1,0 +1,64 @@
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Devices;
+
+/// <summary>Merges the writes that a device made offline into the rows, in one revision.</summary>
+internal sealed class UploadWrite(UploadInput input) : Write
+{
+    /// <summary>The code of a rejection.</summary>
+    public static ProblemCode CodeOf(RefusalKind kind) => kind switch
+    {
+        RefusalKind.Conflict => ProblemCode.Conflict,
+        RefusalKind.Malformed => ProblemCode.Malformed,
+        RefusalKind.Forbidden => ProblemCode.Forbidden,
+        RefusalKind.TableAbsent => ProblemCode.TableAbsent,
+        RefusalKind.TooLarge => ProblemCode.TooLarge,
+        RefusalKind.Fenced => ProblemCode.Fenced,
+        RefusalKind.NotHome => ProblemCode.NotHome,
+        RefusalKind.ConflictOpen => ProblemCode.ConflictOpen,
+        _ => throw new InvariantException($"no code for {kind}"),
+    };
+
+    /// <inheritdoc/>
+    /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one rejects only its write.</remarks>
+    public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows).Bind()));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        if (outcome is not Outcome.Transacted { Results: [OperationResult.Uploaded uploaded] })
+        {
+            throw new InvariantException($"no answer for {outcome}");
+        }
+
+        request.IsReplayed |= uploaded.State == UploadState.Replayed;
+        if (!request.IsReplayed)
+        {
+            request.Node.Get<UploadCounts>().Count(input.Writes.Length, uploaded);
+        }
+
+        return uploaded.State switch
+        {
+            UploadState.Applied => new Uploaded(outcome.Revision, input.Writes, uploaded.Refused),
+            UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Refused),
+            _ => new Result.Refused(OutOfStep(uploaded) with { Revision = outcome.Revision }),
+        };
+    }
+
+    private static Problem OutOfStep(OperationResult.Uploaded last) => new(
+        ProblemCode.OutOfStep,
+        $"the device's last upload here has the number {last.Number}, and this one neither repeats nor follows it: "
+        + "the cluster was restored, or the device's file was copied; nothing changed",
+        "number")
+    {
+        LastUpload = (last.Number, last.Number == 0 ? null : last.Hash.ToString()),
+    };
+}

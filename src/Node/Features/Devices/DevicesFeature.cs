@@ -1,0 +1,49 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Operations.Metrics;
+using static RaftCluster.Node.Http.RouteVerb;
+
+namespace RaftCluster.Node.Features.Devices;
+
+/// <summary>Devices: they upload the writes that they made offline, and each upload is applied once.</summary>
+internal sealed class DevicesFeature : IFeature
+{
+    private static readonly Route _uploads = new("/v1/uploads", Post(PostUpload.AnswerAsync, UploadSpec.Post))
+    { IsOfRows = true, ToWrite = Permissions.Write, Limit = EarlyRefusal.OfNone };
+
+    private static readonly Route _device = new(
+        "/v1/devices/{device}", Delete(Audited.As("device.forget", ForgetDevice.AnswerAsync), UploadSpec.Forget));
+
+    /// <inheritdoc/>
+    public IReadOnlyList<Route> Routes => [_uploads, _device];
+
+    /// <inheritdoc/>
+    public IReadOnlyList<SeriesDefinition> Series => DeviceSeries.All;
+
+    /// <inheritdoc/>
+    public void Register(HttpServices node, ILoggerFactory logging)
+    {
+        var counts = new UploadCounts();
+        node.Add(counts);
+
+        var metrics = node.Diagnosis.Metrics;
+        metrics.Add(metrics.Define(Series), counts);
+    }
+
+    /// <inheritdoc/>
+    public Route? FindRoute(Call call)
+    {
+        var path = call.Target.Path;
+        if (path == _uploads.Path)
+        {
+            return _uploads;
+        }
+
+        return path.StartsWith(ForgetDevice.Root, StringComparison.Ordinal) ? _device : null;
+    }
+
+    /// <inheritdoc/>
+    public ValueTask? TryRespond(Call call, Result result) =>
+        result is Uploaded uploaded ? PostUpload.ShowAsync(call, uploaded) : null;
+}

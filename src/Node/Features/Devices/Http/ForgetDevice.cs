@@ -1,0 +1,20 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+
+namespace RaftCluster.Node.Features.Devices;
+
+/// <summary><c>DELETE /v1/devices/{device}</c>: removes the record of a device's last upload.</summary>
+internal static class ForgetDevice
+{
+    public const string Root = "/v1/devices/";
+
+    /// <summary>Handles the request.</summary>
+    public static ValueTask AnswerAsync(Call call)
+    {
+        var key = call.Target.Path[Root.Length..].ToLowerInvariant();
+        var problem = DeviceRemoval.Check(key) ?? call.Query.RefuseRest() ?? PostUpload.RefuseHeaders(call.Options);
+        return problem is null
+            ? WritePath.RunAsync(call, new DeviceRemoval(key), body: default)
+            : call.RefuseAsync(problem);
+    }
+}

@@ -1,0 +1,18 @@
+using RaftCluster.Node.Operations.Metrics;
+
+namespace RaftCluster.Node.Features.Devices;
+
+/// <summary>The metrics of devices.</summary>
+internal static class DeviceSeries
+{
+    private static readonly SeriesList _all = [];
+
+    public static readonly SeriesDefinition UploadWrites = _all.Counter(
+        "raftcluster_upload_writes_total",
+        "Writes that devices uploaded while this node led, by outcome: applied, or the code of the refusal.",
+        10,
+        "outcome");
+
+    /// <summary>All of them, in the order of this file.</summary>
+    public static IReadOnlyList<SeriesDefinition> All => _all;
+}

@@ -1,0 +1,134 @@
+using System.Text;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>The node that hosts a document's room, or the reason why the document can't be opened.</summary>
+/// <param name="Refusal">Why it can't be opened; null when it can.</param>
+/// <param name="Leader">The leader, which hosts the room; null if this node leads.</param>
+/// <param name="Term">The term in which this node leads.</param>
+internal readonly record struct RoomPlace(Problem? Refusal, Member? Leader = null, long Term = 0);
+
+/// <summary>
+/// Decides who may open a Yjs document, and which node hosts its room (the open document with its editors).
+/// </summary>
+internal static class DocumentRequests
+{
+    private static readonly Problem _noLeader =
+        new(ProblemCode.NoLeader, "no leader answered in time") { Retryable = true };
+
+    /// <summary>Checks a document's name.</summary>
+    /// <param name="table">Its table.</param>
+    /// <param name="bytes">The name; null when an escape in it was malformed.</param>
+    /// <param name="name">The document.</param>
+    public static Problem? ReadName(string table, byte[]? bytes, out DocumentName name)
+    {
+        name = new DocumentName(table, Encoding.UTF8.GetString(bytes ?? []));
+        if (bytes is { Length: 0 or > DocumentLimits.Name } || name.Name.Contains('#', StringComparison.Ordinal))
+        {
+            return Problem.Malformed("name", $"a document's name has 1 to {DocumentLimits.Name} bytes, and no #");
+        }
+
+        return Keys.Check("name", bytes, mayBeEmpty: false);
+    }
+
+    /// <summary>Rejects a table that can't hold documents.</summary>
+    public static Problem? CheckTable(DocumentName name, Table? table)
+    {
+        var needed = table switch
+        {
+            { IsBuiltIn: true } => "that was defined, and is not built in",
+            { Definition.Leaderless: not null } => "with a leader",
+            { Definition.IsFree: false } => "without columns",
+            { Definition.Key: not TableKey.Given } => "that does not make its keys",
+            { Definition: { Sites.IsEmpty: false, Conflicts: not ConflictRule.Newest } } =>
+                "whose rule for conflicts is newest",
+            _ => null,
+        };
+        if (needed is not null)
+        {
+            return new Problem(ProblemCode.TableConflict, $"documents need a table {needed}", "table");
+        }
+
+        return table is null ? TableChecks.Absent(name.Table, "table") : null;
+    }
+
+    /// <summary>
+    /// Creates the editor for a request. Its token is checked now, and again for as long as it stays connected.
+    /// </summary>
+    /// <returns>Why it may not read the document; null when it may.</returns>
+    public static Problem? Admit(RequestContext request, Credentials shown, DocumentName name, out Editor editor)
+    {
+        var node = request.Node;
+        var memory = node.Budgets.EditorMessages.Open(request.BudgetOwner);
+        if (node.Authenticator is not { } authenticator)
+        {
+            editor = new Editor(mayWrite: true, check: null, memory);
+            return null;
+        }
+
+        var mayWrite = Refuse(Right.Write) is null;
+        editor = new Editor(
+            mayWrite, () => Refuse(mayWrite ? Right.Write : Right.Read) is { } over ? ClosingOf(over) : null, memory);
+        return mayWrite ? null : Refuse(Right.Read);
+
+        Problem? Refuse(Right right)
+        {
+            var caller = authenticator.Find(shown);
+            caller = right == Right.Read ? caller?.AsReader() : caller;
+            return caller is null
+                ? Authenticator.Over
+                : caller.Require(right) ?? caller.Require(name.Table, KeyRange.Prefix(name.Prefix()));
+        }
+    }
+
+    /// <summary>
+    /// Finds the leader, which hosts the room. If that is this node, waits until it has applied everything that was
+    /// committed before.
+    /// </summary>
+    public static async ValueTask<RoomPlace> FindRoomAsync(RequestContext request, DocumentName name)
+    {
+        var node = request.Node;
+        using var deadline = request.StartDeadline();
+        using var ending = deadline.EndWith(node.Health.Ending);
+        try
+        {
+            var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
+            if (leader.Id != node.Options.Node)
+            {
+                return request.Options.IsForwarded ? new(_noLeader) : new(null, leader);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            return new(_noLeader);
+        }
+
+        return await node.Gate.ConfirmAsync(deadline.Token) == Passage.Open
+            && node.Consensus.LedTerm is > 0 and var term
+            ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term)
+            : new(_noLeader);
+    }
+
+    /// <summary>
+    /// Translates an error into the close code of a WebSocket, which tells the client whether to reconnect.
+    /// </summary>
+    public static Closing ClosingOf(Problem problem) => new(
+        problem.Code switch
+        {
+            ProblemCode.Malformed => Closing.Refused + 400,
+            ProblemCode.Unauthenticated => Closing.Refused + 401,
+            ProblemCode.Forbidden or ProblemCode.ForeignOrigin => Closing.Refused + 403,
+            ProblemCode.TableAbsent => Closing.Refused + 404,
+            ProblemCode.TableConflict or ProblemCode.NotHome => Closing.Refused + 409,
+            ProblemCode.TooLarge => Closing.Refused + 413,
+            ProblemCode.Internal => Closing.Failed.Code,
+            _ => Closing.Later,
+        },
+        problem.Detail);
+}

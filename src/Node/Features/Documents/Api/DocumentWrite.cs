@@ -1,0 +1,61 @@
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Stores a room's write as ordinary rows, so quotas, guards and sites treat it like any other write. The write may be
+/// conditional on a witness: an existing row of the document, which proves that the document was not removed.
+/// </summary>
+internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
+{
+    private ReadOnlyMemory<byte>? _otherWitness;
+
+    private ReadOnlyMemory<byte> Witness => _otherWitness ?? (write.Witness is { } id ? name.KeyOf(id) : []);
+
+    /// <summary>Switches to another row as the witness, after a write failed because its witness was gone.</summary>
+    /// <returns>False when the document has no rows any more.</returns>
+    public bool TryOtherWitness(Outcome.Transacted missed)
+    {
+        if (missed.Results is not [OperationResult.Ranged { Rows: [var row] }]
+            || row.Key.Span.SequenceEqual(name.KeyOf(DocumentRow.RemovedId)))
+        {
+            return false;
+        }
+
+        _otherWitness = row.Key;
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        var table = RequestRouter.Find(request.Node, name.Table);
+        if (DocumentRequests.CheckTable(name, table) is { } problem)
+        {
+            return Plan.Refuse(problem);
+        }
+
+        var operations = new List<Operation>(write.Removed.Count + 1);
+        if (write.Updates.Count > 0)
+        {
+            var row = DocumentRow.Write(write.Updates);
+            operations.Add(new Operation.Put(name.Table, name.KeyOf(write.Id), row, SystemTables.ContentType));
+        }
+
+        operations.AddRange(write.Removed.Select(id => new Operation.Delete(name.Table, name.KeyOf(id))));
+        var witness = Witness;
+        if (witness.IsEmpty)
+        {
+            return Propose(new Transaction([table!.Requirement!.Value], [], [.. operations], []));
+        }
+
+        // An edit must not bring back a removed document. Checking one row is cheaper than checking the range.
+        var isThere = Condition.OnNumber(name.Table, witness, ConditionSubject.Exists, Comparison.Equal, 1);
+        var keys = KeyRange.Prefix(name.Prefix());
+        var findOther = new Operation.Range(name.Table, keys.Start, keys.End, Limit: 1, KeysOnly: true);
+        return Propose(new Transaction([table!.Requirement!.Value], [isThere], [.. operations], [findOther]));
+    }
+
+    private static Plan Propose(Transaction transaction) => Plan.Propose(EntryCodec.EncodeTransaction(transaction));
+}

@@ -1,0 +1,103 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Connects rooms (open Yjs documents) to the node: it checks that a room may stay open, and stores the room's writes
+/// through the Raft log. When either fails, it returns how to close the editors' connections.
+/// </summary>
+internal sealed partial class RoomHost(NodeServices node) : IRoomHost
+{
+    private const int MaximumWarnedTables = 10_000;
+
+    private readonly ConcurrentDictionary<string, bool> _warnedTables = new(StringComparer.Ordinal);
+
+    /// <inheritdoc/>
+    public Closing? Check(DocumentName name, long term)
+    {
+        if (node.Consensus.LedTerm != term)
+        {
+            return Closing.LeaderChanged;
+        }
+
+        return DocumentRequests.CheckTable(name, RequestRouter.Find(node, name.Table)) is { } problem
+            ? DocumentRequests.ClosingOf(problem)
+            : null;
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write)
+    {
+        var (request, change) = (new OwnRequest(node), new DocumentWrite(name, write));
+        using var deadline = Deadline.Start(node.Options.Wait, node.Time);
+        var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
+        // The write's witness, the row that proves that the document still exists, is gone. Retry with another row.
+        while (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } missed })
+        {
+            if (!change.TryOtherWitness(missed))
+            {
+                return Closing.Removed;
+            }
+
+            decision = await Proposals.DecideAsync(request, change, key: null, deadline);
+        }
+
+        var problem = decision.Proposal switch
+        {
+            null => decision.Refusal,
+            Proposal.Done done => Refusals.Of(done.Outcome, change, request.Options, caller: null),
+            var other => Refusals.OfProposal(other, isRepeatable: true),
+        };
+        if (problem is null)
+        {
+            WarnOfEffects(name, write);
+        }
+
+        return problem switch
+        {
+            null => null,
+            { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(Closing.Restart, problem.Detail),
+            { Code: ProblemCode.QuotaExceeded } => new(Closing.Later, problem.Detail) { IsForSpace = true },
+            { Code: ProblemCode.Fenced } => new(Closing.Refused + 409, "a lock guards the document's rows"),
+            _ => DocumentRequests.ClosingOf(problem),
+        };
+    }
+
+    /// <inheritdoc/>
+    public void Fail(StorageException failure)
+    {
+        LogFailure(node.Log, failure);
+        node.Consensus.Fail(failure);
+    }
+
+    /// <summary>Logs a warning about effects that only the application can know to be intended.</summary>
+    private void WarnOfEffects(DocumentName name, RoomWrite write)
+    {
+        if (write.BeginsFromCopy)
+        {
+            LogCopy(node.Log, name.Name, name.Table);
+        }
+
+        if (write.DropsContent && _warnedTables.Count < MaximumWarnedTables && _warnedTables.TryAdd(name.Table, true))
+        {
+            LogDroppedContent(node.Log, name.Table, name.Name);
+        }
+    }
+
+    [LoggerMessage(31, LogLevel.Warning,
+        "The document {Name} of {Table} had no rows, and an editor has stored its copy. If it is no new document but "
+        + "a deleted one, delete it again and leave the row 'removed'")]
+    private static partial void LogCopy(ILogger logger, string name, string table);
+
+    [LoggerMessage(32, LogLevel.Warning,
+        "Folds drop the deleted content of documents in {Table}, the first of them {Name}. If the app reads old "
+        + "versions, give each document the row 'keep-versions'")]
+    private static partial void LogDroppedContent(ILogger logger, string table, string name);
+
+    [LoggerMessage(3, LogLevel.Error, "A document's room failed")]
+    private static partial void LogFailure(ILogger logger, Exception failure);
+}

@@ -1,0 +1,61 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Operations.Metrics;
+using static RaftCluster.Node.Http.RouteVerb;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>Documents: editors of a Yjs document meet in a room on the leader, over WebSockets.</summary>
+internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
+{
+    private static readonly Route _document = new(
+        "/v1/documents/{table}/{name}", Open(GetWithoutHead(OpenDocument.AnswerAsync, DocumentSpec.Open)))
+    { ToRead = Permissions.Read, Limit = EarlyRefusal.OfTable, IsEndless = true };
+
+    private Rooms _rooms = null!;
+
+    /// <inheritdoc/>
+    public IReadOnlyList<Route> Routes => [_document];
+
+    /// <inheritdoc/>
+    public IReadOnlyList<SeriesDefinition> Series => DocumentSeries.All;
+
+    /// <inheritdoc/>
+    public void Register(HttpServices node, ILoggerFactory logging)
+    {
+        _rooms = new Rooms(node.Feeds, new RoomHost(node), node.Budgets);
+        node.Add(_rooms);
+        node.WebSockets = this;
+
+        var metrics = node.Diagnosis.Metrics;
+        metrics.Add(metrics.Define(Series), new DocumentsCollector(_rooms));
+    }
+
+    /// <inheritdoc/>
+    public Route? FindRoute(Call call)
+    {
+        if (!IsForDocument(call))
+        {
+            return null;
+        }
+
+        OpenDocument.Name(call);
+        return _document;
+    }
+
+    /// <inheritdoc/>
+    public bool Recognize(Call call) => IsForDocument(call) && EditorSocket.Recognize(call.Http);
+
+    /// <inheritdoc/>
+    public ValueTask RejectAsync(Call call, Problem problem) => EditorSocket.RefuseAsync(call, problem);
+
+    /// <inheritdoc/>
+    public void BeginStop() => BackgroundTasks.StartJob("closing of rooms", _rooms.StopAsync);
+
+    /// <inheritdoc/>
+    public ValueTask StopAsync() => _rooms.DisposeAsync();
+
+    private static bool IsForDocument(Call call) =>
+        call.Target.Path.StartsWith(OpenDocument.Root, StringComparison.Ordinal);
+}

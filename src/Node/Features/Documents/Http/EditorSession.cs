@@ -1,0 +1,145 @@
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Carries messages between an editor's WebSocket and its room (the open Yjs document), on the leader.
+/// </summary>
+internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom room, Editor editor)
+{
+    /// <summary>A long message is sent in chunks, so that no connection holds a copy of all of it.</summary>
+    private const int Part = 32 << 10;
+
+    private const int LongRows = 256 << 10;
+
+    /// <summary>Runs until the editor is closed, or has left.</summary>
+    public async Task RunAsync()
+    {
+        var receiving = ReceiveAsync();
+        try
+        {
+            await SendAsync();
+        }
+        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        {
+            // What the editor sent before it disconnected is still stored.
+            await receiving;
+        }
+        finally
+        {
+            editor.Close(Closing.Failed);
+            call.Api.Get<Rooms>().Leave(room, editor);
+        }
+
+        await socket.CloseAsync(await editor.Closed, receiving);
+    }
+
+    private async Task ReceiveAsync()
+    {
+        try
+        {
+            using (var reader = new MessageReader(socket.Socket, call))
+            {
+                var longMessages = call.Api.Get<Rooms>().LongMessages;
+                while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)
+                {
+                    if (message is EditorMessage.Edit)
+                    {
+                        // The room checks tokens only periodically, and a revoked token must not write.
+                        editor.Check();
+                    }
+
+                    room.Receive(editor, message);
+                    if (editor.Relieved is { IsCompleted: false } relieved)
+                    {
+                        _ = await Task.WhenAny(relieved, editor.Closed);
+                    }
+                }
+            }
+
+            editor.Close(Closing.Left);
+            await EditorSocket.DrainAsync(socket.Socket);
+        }
+        catch (TimeoutException)
+        {
+            editor.Close(Closing.Slow);
+        }
+        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        {
+            editor.Close(Closing.Left);
+        }
+        finally
+        {
+            editor.Close(Closing.Failed);
+        }
+    }
+
+    private async Task SendAsync()
+    {
+        while (!editor.IsClosed && await editor.WaitToSendAsync())
+        {
+            while (editor.TryTake(out var next))
+            {
+                await (next.Message is { } message ? SendAsync(message) : SendAsync(next.Sync!));
+            }
+        }
+    }
+
+    private async ValueTask SendAsync(SyncResponse response)
+    {
+        using var memory = call.Api.Budgets.EditorMessages.Open(editor.Owner);
+        var turn = response.RowBytes > LongRows ? call.Api.Get<Rooms>().LongMessages : null;
+        await (turn?.WaitAsync() ?? Task.CompletedTask);
+        byte[] message;
+        try
+        {
+            message = editor.IsClosed ? [] : Build(response, memory);
+        }
+        finally
+        {
+            _ = turn?.Release();
+        }
+
+        await SendAsync(message);
+    }
+
+    /// <returns>An empty array if the editor had to be closed.</returns>
+    private byte[] Build(SyncResponse response, Reservation memory)
+    {
+        // A new editor needs the whole content of the rows, which is stored as base64. So its size is known before they
+        // are read.
+        var expected = response.Known.Ranges.IsEmpty ? response.RowBytes / 4 * 3 : 0;
+        if (!memory.TryResize(expected, Admission.OrAlone))
+        {
+            editor.Close(Closing.Busy);
+            return [];
+        }
+
+        if (response.ToMessage(row => room.Read(row, response.Revision)) is not { } message)
+        {
+            editor.Close(Closing.Compacted);
+            return [];
+        }
+
+        if (!memory.TryResize(message.Length, Admission.OrAlone))
+        {
+            editor.Close(Closing.Busy);
+            return [];
+        }
+
+        return message;
+    }
+
+    private async ValueTask SendAsync(byte[] message)
+    {
+        for (var at = 0; at < message.Length && !editor.IsClosed; at += Part)
+        {
+            var length = Math.Min(Part, message.Length - at);
+            if (!await socket.SendAsync(message.AsMemory(at, length), isLast: at + length == message.Length))
+            {
+                editor.Close(Closing.Slow);
+            }
+        }
+    }
+}

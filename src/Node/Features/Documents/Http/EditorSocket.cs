@@ -1,0 +1,181 @@
+using System.Net.WebSockets;
+using System.Text.Unicode;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.WebSockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// The WebSocket of an editor of a Yjs document, on HTTP/1.1 or HTTP/2. Sending and closing have timeouts, so that a
+/// stalled client can't block the node.
+/// </summary>
+internal sealed class EditorSocket : IDisposable
+{
+    /// <summary>The subprotocol that the node chooses.</summary>
+    public const string Protocol = "raftcluster";
+
+    /// <summary>
+    /// The prefix of the subprotocol that carries the token, because a web page can't set headers on a WebSocket.
+    /// </summary>
+    public const string Bearer = "bearer.";
+
+    private const int LongestReason = 123;
+
+    private static readonly TimeSpan _lastWords = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _lastWordsOverBudget = TimeSpan.FromMilliseconds(100);
+
+    private static readonly WebSocketMiddleware _handshakes = new(
+        static _ => Task.CompletedTask,
+        Options.Create(new WebSocketOptions
+        {
+            KeepAliveInterval = TimeSpan.FromSeconds(20),
+            KeepAliveTimeout = TimeSpan.FromSeconds(40),
+        }),
+        NullLoggerFactory.Instance);
+
+    private readonly Call _call;
+    private Task _sending = Task.CompletedTask;
+
+    private EditorSocket(Call call, WebSocket socket) => (_call, Socket) = (call, socket);
+
+    public WebSocket Socket { get; }
+
+    /// <summary>
+    /// Whether a request opens a WebSocket. If so, a token among its subprotocols is copied into the Authorization
+    /// header.
+    /// </summary>
+    public static bool Recognize(HttpContext http)
+    {
+        _ = _handshakes.Invoke(http);
+        if (!http.WebSockets.IsWebSocketRequest)
+        {
+            return false;
+        }
+
+        var token = http.WebSockets.WebSocketRequestedProtocols
+            .FirstOrDefault(static offered => offered.StartsWith(Bearer, StringComparison.Ordinal));
+        if (token is not null && http.Request.Headers.Authorization.Count == 0)
+        {
+            // It is percent-encoded, because the tokens of a file may have characters that a subprotocol can't.
+            http.Request.Headers.Authorization = $"Bearer {Uri.UnescapeDataString(token[Bearer.Length..])}";
+        }
+
+        return true;
+    }
+
+    public static async Task<EditorSocket> AcceptAsync(Call call)
+    {
+        if (call.Http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
+        {
+            body.MaxRequestBodySize = null;
+        }
+
+        // A browser fails the connection if it offered subprotocols and none is chosen.
+        var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
+        var chosen = offered.Contains(Protocol) ? Protocol : offered.FirstOrDefault();
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        return new EditorSocket(call, await call.Http.WebSockets.AcceptWebSocketAsync(chosen));
+    }
+
+    /// <summary>
+    /// Rejects a WebSocket. A page can't see the status of a handshake, so the node accepts it and sends a close code.
+    /// </summary>
+    public static async ValueTask RefuseAsync(Call call, Problem problem)
+    {
+        using var socket = await AcceptAsync(call);
+        await socket.CloseAsync(DocumentRequests.ClosingOf(problem), DrainAsync(socket.Socket));
+    }
+
+    /// <summary>Whether an exception only means that the connection has ended.</summary>
+    public static bool IsGone(Exception failure) =>
+        failure is WebSocketException or IOException or OperationCanceledException or ObjectDisposedException;
+
+    /// <summary>Discards what the other side still sends, so that it can read the close code.</summary>
+    public static async Task DrainAsync(WebSocket socket)
+    {
+        try
+        {
+            var dropped = new byte[4 << 10].AsMemory();
+            while (socket.State is WebSocketState.Open or WebSocketState.CloseSent)
+            {
+                _ = await socket.ReceiveAsync(dropped, CancellationToken.None);
+            }
+        }
+        catch (Exception gone) when (IsGone(gone))
+        {
+            // The connection has ended, so there is nothing left to drain.
+        }
+    }
+
+    /// <summary>Sends a chunk of a message.</summary>
+    /// <returns>
+    /// False when the editor read nothing for too long. Then only <see cref="CloseAsync"/> may follow.
+    /// </returns>
+    public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> part, bool isLast)
+    {
+        var sending = Socket.SendAsync(part, WebSocketMessageType.Binary, isLast, CancellationToken.None);
+        if (sending.IsCompletedSuccessfully)
+        {
+            sending.GetAwaiter().GetResult();
+            return new(true);
+        }
+
+        _sending = sending.AsTask();
+        return InTimeAsync(_sending, _call.Api.Feeds.Limits.Stall);
+    }
+
+    /// <summary>
+    /// Sends the close code and waits for the editor to close too. If that takes too long, it aborts the connection.
+    /// </summary>
+    /// <param name="closing">The close code and reason.</param>
+    /// <param name="receiving">The task that reads until the editor has closed.</param>
+    public async Task CloseAsync(Closing closing, Task receiving)
+    {
+        try
+        {
+            var stall = _call.Api.Feeds.Limits.Stall;
+            if (await InTimeAsync(_sending, stall)
+                && await InTimeAsync(TellAsync(Socket, closing), stall)
+                && await InTimeAsync(receiving, _call.IsOverBudget ? _lastWordsOverBudget : _lastWords))
+            {
+                return;
+            }
+        }
+        catch (Exception gone) when (IsGone(gone))
+        {
+            // The editor has already disconnected.
+        }
+
+        _call.Abort();
+        Socket.Abort();
+        await receiving;
+    }
+
+    /// <summary>Sends the frame that closes a socket.</summary>
+    public static Task TellAsync(WebSocket socket, Closing closing)
+    {
+        _ = Utf8.FromUtf16(closing.Reason, stackalloc byte[LongestReason], out var fits, out _);
+        return socket.CloseOutputAsync(
+            (WebSocketCloseStatus)closing.Code, closing.Reason[..fits], CancellationToken.None);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => Socket.Dispose();
+
+    private async ValueTask<bool> InTimeAsync(Task task, TimeSpan limit)
+    {
+        try
+        {
+            await task.WaitAsync(limit, _call.Api.Time);
+            return true;
+        }
+        catch (TimeoutException)
+        {
+            return false;
+        }
+    }
+}

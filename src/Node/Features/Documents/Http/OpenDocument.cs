@@ -1,0 +1,90 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary><c>/v1/documents/{table}/{name}</c>: a WebSocket that speaks y-websocket's protocol.</summary>
+internal static class OpenDocument
+{
+    public const string Root = "/v1/documents/";
+
+    /// <summary>Records the table and the document's name from a path that starts with <see cref="Root"/>.</summary>
+    public static void Name(Call call)
+    {
+        var path = call.Target.Path;
+        var end = path.IndexOf('/', Root.Length);
+        call.Name(end < 0 ? path[Root.Length..] : path[Root.Length..end], end < 0 ? path.Length : end + 1);
+    }
+
+    /// <summary>Handles the request.</summary>
+    public static async ValueTask AnswerAsync(Call call)
+    {
+        var shown = HttpCredentials.Of(call.Request, call.Api.Options.Security);
+        if (Read(call, shown, out var name, out var editor) is { } problem)
+        {
+            await call.RefuseAsync(problem);
+            return;
+        }
+
+        try
+        {
+            await (await DocumentRequests.FindRoomAsync(call, name) switch
+            {
+                { Refusal: { } refusal } => call.RefuseAsync(refusal),
+                { Leader: { } leader } => PipeAsync(call, shown, leader),
+                var here => ServeAsync(call, name, editor, here.Term),
+            });
+        }
+        finally
+        {
+            call.Api.Feeds.Leave();
+        }
+    }
+
+    /// <summary>Validates the request, and acquires a slot among the feed's readers for it.</summary>
+    private static Problem? Read(Call call, Credentials shown, out DocumentName name, out Editor editor)
+    {
+        (name, editor) = (null!, null!);
+        return TablePath.Read(call, out var table)
+            ?? DocumentRequests.ReadName(table, PercentEncoding.Decode(call.KeyText), out name)
+            ?? DocumentRequests.Admit(call, shown, name, out editor)
+            ?? call.Query.RefuseRest()
+            ?? CheckHandshake(call)
+            ?? FeedQuery.Enter(call.Api.Feeds);
+    }
+
+    private static Problem? CheckHandshake(Call call) => call.IsSocket
+        ? BrowserGuard.RefuseSocket(call.Request, call.Api.Options.HttpHosts)
+        : Problem.Malformed("Upgrade", "a document is a WebSocket: open it with y-websocket");
+
+    private static async ValueTask ServeAsync(Call call, DocumentName name, Editor editor, long term)
+    {
+        using var socket = await EditorSocket.AcceptAsync(call);
+        var room = await call.Api.Get<Rooms>().JoinAsync(name, editor, term);
+        await new EditorSession(call, socket, room, editor).RunAsync();
+    }
+
+    private static async ValueTask PipeAsync(Call call, Credentials shown, Member leader)
+    {
+        using var file = call.Api.Budgets.ForwardingSockets.TryReserve(1, call.BudgetOwner);
+        if (file is null)
+        {
+            await call.RefuseAsync(
+                new Problem(ProblemCode.Overloaded, "this node has no free socket to the leader") { Retryable = true });
+            return;
+        }
+
+        var (opened, refusal) = await call.Api.Forwarder.OpenSocketAsync(call, leader, shown);
+        using var toLeader = opened;
+        if (toLeader is null)
+        {
+            await call.RefuseAsync(refusal!);
+            return;
+        }
+
+        using var socket = await EditorSocket.AcceptAsync(call);
+        await new LeaderPipe(call, socket, toLeader, leader).RunAsync();
+    }
+}

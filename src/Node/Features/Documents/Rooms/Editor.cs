@@ -1,0 +1,200 @@
+using System.Threading.Channels;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>What waits to be sent to an editor: a message, or the response to its sync step 1.</summary>
+/// <param name="Message">The message; null for a response.</param>
+/// <param name="Sync">The response.</param>
+/// <param name="Shared">The memory of a message that several editors get; null if each editor counts it.</param>
+internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = null, SharedMessage? Shared = null)
+{
+    public long Cost => DocumentLimits.CostOfMessage + (Message?.Length ?? Sync!.Cost);
+
+    public long OwnMemory => Shared is null ? Cost : DocumentLimits.CostOfMessage;
+}
+
+/// <summary>
+/// One WebSocket connection to a document's room, with its queue of outgoing messages. The properties with setters
+/// belong to the room, and are guarded by its lock. Message 102 is a save check: the room echoes it once all that the
+/// editor sent before is stored.
+/// </summary>
+/// <param name="mayWrite">Whether its updates are accepted.</param>
+/// <param name="check">Returns why it is no longer authorized, or null.</param>
+/// <param name="memory">Counts what waits to be sent to it; null for no budget.</param>
+internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reservation? memory = null)
+{
+    /// <summary>Memory is reserved in whole steps, so an editor that keeps up never takes the budget's lock.</summary>
+    private const int Step = 4 << 10;
+
+    private readonly Lock _lock = new();
+    private readonly Channel<Outgoing> _outbox = Channel.CreateUnbounded<Outgoing>(new() { SingleReader = true });
+    private readonly TaskCompletionSource<Closing> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The save checks that wait for its first response, or for its complete state.</summary>
+    private List<byte[]> _held = [];
+    private Outgoing? _sending;
+    private long _memory;
+    private TaskCompletionSource? _relieved;
+    private long _unsent;
+    private long _unstored;
+
+    public bool MayWrite => mayWrite;
+
+    /// <summary>The owner whose share of the node's memory it uses.</summary>
+    public string? Owner => memory?.Owner;
+
+    public Task<Closing> Closed => _closed.Task;
+
+    public bool IsClosed => _closed.Task.IsCompleted;
+
+    /// <summary>Completes when few enough of its bytes wait to be stored that its next message may be read.</summary>
+    public Task Relieved => Volatile.Read(ref _relieved)?.Task ?? Task.CompletedTask;
+
+    /// <summary>Whether it has responded to the room's first sync step 1, and so has sent its offline edits.</summary>
+    public bool HasAnswered { get; set; }
+
+    /// <summary>
+    /// Whether it has sent a message, of which the first is sync step 1. A newer update must not reach it before the
+    /// response: its removals would act on a state that lacks the older insertions.
+    /// </summary>
+    public bool IsListening { get; set; }
+
+    /// <summary>
+    /// Why one of its updates did not fit; null if all did. While this is set, only its complete state is stored.
+    /// </summary>
+    public Closing? Overflow { get; set; }
+
+    /// <summary>When its complete state was last requested.</summary>
+    public TimeSpan AskedAt { get; set; }
+
+    /// <summary>The number of rows when its complete state was requested; 0 unless that response is pending.</summary>
+    public int RowsToFold { get; set; }
+
+    /// <summary>Whether it once responded with much less than the document.</summary>
+    public bool IsUnfitToFold { get; set; }
+
+    public int PresenceSize { get; set; }
+
+    public int PresentClients { get; set; }
+
+    /// <summary>Closes it if its token is no longer valid.</summary>
+    public void Check()
+    {
+        if (check?.Invoke() is { } closing)
+        {
+            Close(closing);
+        }
+    }
+
+    public void Send(byte[] message) => Send(new Outgoing(message));
+
+    public void Send(Outgoing outgoing)
+    {
+        lock (_lock)
+        {
+            if (IsClosed)
+            {
+                return;
+            }
+
+            if (_unsent > DocumentLimits.Unsent)
+            {
+                Close(Closing.Slow);
+            }
+            else if (memory?.TryResize((_memory + outgoing.OwnMemory) / Step * Step) == false)
+            {
+                Close(Closing.Busy);
+            }
+            else if (_outbox.Writer.TryWrite(outgoing))
+            {
+                _unsent += outgoing.Cost;
+                _memory += outgoing.OwnMemory;
+                outgoing.Shared?.Retain();
+            }
+        }
+    }
+
+    /// <summary>Defers a save check that can't be confirmed yet.</summary>
+    public void Hold(byte[] question)
+    {
+        if (_held.Sum(static held => held.Length + 16) > DocumentLimits.Unstored)
+        {
+            Close(Closing.ManyQuestions);
+        }
+        else
+        {
+            _held.Add(question);
+        }
+    }
+
+    public List<byte[]> TakeHeldQuestions() => Interlocked.Exchange(ref _held, []);
+
+    /// <summary>Waits until <see cref="TryTake"/> has something, or the editor is closed.</summary>
+    public ValueTask<bool> WaitToSendAsync() => _outbox.Reader.WaitToReadAsync();
+
+    /// <summary>Takes the next item to send, once the last one is sent. A closed editor gets nothing more.</summary>
+    public bool TryTake(out Outgoing outgoing)
+    {
+        lock (_lock)
+        {
+            ReleaseSent();
+            outgoing = default;
+            if (IsClosed || !_outbox.Reader.TryRead(out outgoing))
+            {
+                return false;
+            }
+
+            _unsent -= outgoing.Cost;
+            _sending = outgoing;
+            return true;
+        }
+    }
+
+    /// <summary>Discards all that waits for a closed editor, and releases its memory.</summary>
+    public void Release()
+    {
+        lock (_lock)
+        {
+            ReleaseSent();
+            while (_outbox.Reader.TryRead(out var unsent))
+            {
+                unsent.Shared?.Release();
+            }
+
+            memory?.Dispose();
+        }
+    }
+
+    /// <summary>Adds to the bytes that wait to be stored; a negative number subtracts.</summary>
+    public void CountUnstored(long bytes)
+    {
+        _unstored += bytes;
+        if (_unstored <= DocumentLimits.Unstored)
+        {
+            Interlocked.Exchange(ref _relieved, null)?.SetResult();
+        }
+        else
+        {
+            _relieved ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+        }
+    }
+
+    /// <summary>Ends the connection. The first cause counts. Safe from any thread.</summary>
+    public void Close(Closing closing)
+    {
+        _ = _closed.TrySetResult(closing);
+        _ = _outbox.Writer.TryComplete();
+    }
+
+    private void ReleaseSent()
+    {
+        if (_sending is { } sent)
+        {
+            _sending = null;
+            sent.Shared?.Release();
+            _memory -= sent.OwnMemory;
+            memory?.Resize(_memory / Step * Step);
+        }
+    }
+}

@@ -1,0 +1,99 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// A parsed message of y-websocket's protocol from an editor. It keeps no reference to the received bytes.
+/// </summary>
+internal abstract record EditorMessage
+{
+    private EditorMessage()
+    {
+    }
+
+    /// <summary>Parses a complete message.</summary>
+    public static EditorMessage Read(ReadOnlySpan<byte> message)
+    {
+        var reader = new WireReader(message);
+        var read = reader.Number() switch
+        {
+            Messages.Sync => ReadSync(reader.Number(), reader.Bytes()),
+            Messages.Awareness => ReadPresence(reader.Bytes()),
+            Messages.QueryAwareness => new WhoIsThere(),
+            Messages.Saved when reader.Bytes().Length <= DocumentLimits.Update => new IsSaved(message.ToArray()),
+            _ => null,
+        };
+        return read is not null && reader.IsWhole ? read : new Refused(Closing.Damaged);
+    }
+
+    /// <summary>Classifies a message that is too long to be read, by its first bytes.</summary>
+    public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) => beginning switch
+    {
+        [Messages.Sync, Messages.Step2, ..] => new LongAnswer(),
+        [Messages.Sync, Messages.Update, ..] => new LongEdit(),
+        _ => new Refused(Closing.LongMessage),
+    };
+
+    private static EditorMessage? ReadSync(long step, ReadOnlySpan<byte> body) => step switch
+    {
+        Messages.Step1 => ReadVector(body),
+        Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
+        Messages.Update when body.Length > DocumentLimits.Update => new LongEdit(),
+        Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline =>
+            new Edit(new DocumentUpdate(body.ToArray(), outline), IsAnswer: step == Messages.Step2),
+        _ => null,
+    };
+
+    private static WhatIsNew? ReadVector(ReadOnlySpan<byte> body)
+    {
+        var reader = new WireReader(body);
+        var ranges = new List<ClockRange>();
+        for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
+        {
+            var (client, clock) = (reader.Number(), reader.Number());
+            if (clock > 0)
+            {
+                ranges.Add(new ClockRange(client, 0, clock));
+            }
+        }
+
+        return reader.IsWhole ? new WhatIsNew(new ClockSet(ranges)) : null;
+    }
+
+    private static Present? ReadPresence(ReadOnlySpan<byte> body)
+    {
+        var reader = new WireReader(body);
+        var states = new List<PresenceState>(1);
+        for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
+        {
+            // Another editor can push a client's clock beyond 53 bits, which is no fault of that client.
+            var (client, clock) = (reader.Number(), reader.Number(long.MaxValue));
+            var json = reader.Json().Trim(" \t\r\n"u8);
+            states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
+        }
+
+        return reader.IsWhole ? new Present(states) : null;
+    }
+
+    /// <summary>Sync step 1, with the clocks that the editor has.</summary>
+    public sealed record WhatIsNew(ClockSet Known) : EditorMessage;
+
+    /// <summary>An update. As sync step 2, it is the response to the room's sync step 1.</summary>
+    public sealed record Edit(DocumentUpdate Update, bool IsAnswer) : EditorMessage;
+
+    /// <summary>A sync step 2 that is too long to be read.</summary>
+    public sealed record LongAnswer : EditorMessage;
+
+    /// <summary>An update that is too long for a row.</summary>
+    public sealed record LongEdit : EditorMessage;
+
+    /// <summary>An awareness (presence) update.</summary>
+    public sealed record Present(List<PresenceState> States) : EditorMessage;
+
+    /// <summary>A request for the presence of all editors.</summary>
+    public sealed record WhoIsThere : EditorMessage;
+
+    /// <summary>A save check (message 102), with all its bytes, because it is echoed back.</summary>
+    public sealed record IsSaved(byte[] Message) : EditorMessage;
+
+    /// <summary>A message that ends the connection.</summary>
+    public sealed record Refused(Closing Closing) : EditorMessage;
+}

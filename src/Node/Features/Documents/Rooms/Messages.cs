@@ -1,0 +1,53 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>The messages of y-websocket's protocol that a room sends.</summary>
+internal static class Messages
+{
+    public const byte Sync = 0;
+    public const byte Awareness = 1;
+    public const byte Auth = 2;
+    public const byte QueryAwareness = 3;
+    public const byte Saved = 102;
+
+    public const byte Step1 = 0;
+    public const byte Step2 = 1;
+    public const byte Update = 2;
+
+    /// <summary>An empty presence message. y-websocket closes a connection that is silent for 30 seconds.</summary>
+    public static byte[] Heartbeat { get; } = OfPresence([]);
+
+    /// <summary>Sync step 1 with an empty vector, which requests the editor's complete state.</summary>
+    public static byte[] AskForAll { get; } = AskForNews(new ClockSet([]));
+
+    public static byte[] PermissionDenied { get; } =
+        new WireWriter().Number(Auth).Number(0).EndWith("this token may only read the document"u8);
+
+    /// <summary>Sync step 1. A state vector names only clocks that have no gap before them.</summary>
+    public static byte[] AskForNews(ClockSet known)
+    {
+        var whole = Array.FindAll(known.Ranges.ToArray(), static range => range.Start == 0);
+        var vector = new WireWriter().Number(whole.Length);
+        foreach (var range in whole)
+        {
+            _ = vector.Number(range.Client).Number(range.End);
+        }
+
+        return OfSync(Step1, vector.Written);
+    }
+
+    public static byte[] OfUpdate(ReadOnlySpan<byte> update) => OfSync(Update, update);
+
+    public static byte[] OfPresence(IReadOnlyCollection<PresenceState> states)
+    {
+        var body = new WireWriter().Number(states.Count);
+        foreach (var state in states)
+        {
+            _ = body.Number(state.Client).Number(state.Clock).Bytes(state.Json ?? "null"u8);
+        }
+
+        return new WireWriter().Number(Awareness).EndWith(body.Written);
+    }
+
+    private static byte[] OfSync(byte step, ReadOnlySpan<byte> body) =>
+        new WireWriter().Number(Sync).Number(step).EndWith(body);
+}

@@ -1,0 +1,288 @@
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Runs a <see cref="Room"/> on the leader: it feeds the room the document's committed changes and the time, and
+/// proposes the room's writes. It ends with its last editor, or with the node's term.
+/// </summary>
+internal sealed class OpenRoom
+{
+    private const int TicksBetweenTokenChecks = 4;
+
+    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(500);
+
+    private readonly Lock _lock = new();
+    private readonly Rooms _rooms;
+    private readonly Room _room;
+    private readonly RoomMemory _memory;
+    private readonly long _term;
+
+    /// <summary>Editors that wait until the room has read all that was committed before they connected.</summary>
+    private readonly List<(Editor Editor, long Revision, TaskCompletionSource Done)> _joining = [];
+
+    private ChangeCursor? _cursor;
+    private Task _writing = Task.CompletedTask;
+    private bool _isWriting;
+    private volatile bool _isTickDue;
+    private Closing? _end;
+
+    public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
+    {
+        (_rooms, Name, _term) = (rooms, name, term);
+        _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
+        _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(Folding.MostEarly + 1), _memory);
+    }
+
+    public DocumentName Name { get; }
+
+    private ChangeHub Hub => _rooms.Hub;
+
+    /// <summary>Admits an editor. The task completes when it has joined, or is closed.</summary>
+    /// <returns>Null when this room has ended, or belongs to another term.</returns>
+    public Task? TryJoin(Editor editor, long term)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (_lock)
+        {
+            if (_end is not null || term != _term)
+            {
+                return null;
+            }
+
+            _joining.Add((editor, Hub.Store.Applied.Revision, done));
+        }
+
+        return done.Task;
+    }
+
+    /// <summary>Wakes the room, so that it checks for editors that have joined or left.</summary>
+    public void Wake() => Volatile.Read(ref _cursor)?.Wake();
+
+    public void Leave(Editor editor)
+    {
+        lock (_lock)
+        {
+            _room.Leave(editor);
+        }
+
+        Wake();
+    }
+
+    public void Receive(Editor editor, EditorMessage message)
+    {
+        var writing = default(TaskCompletionSource);
+        lock (_lock)
+        {
+            _room.Receive(editor, message);
+            if (_room.HasWrites && !_isWriting)
+            {
+                (_isWriting, writing) = (true, new TaskCompletionSource());
+                _writing = writing.Task;
+            }
+        }
+
+        if (writing is not null)
+        {
+            BackgroundTasks.StartJob("document write", () => WriteAsync(writing), () =>
+            {
+                End(Closing.Failed);
+                writing.SetResult();
+            });
+        }
+    }
+
+    /// <summary>Reads the updates of a row that an editor lacks; null when history has dropped the row.</summary>
+    public List<DocumentUpdate>? Read(StoredRow row, long revision)
+    {
+        using var view = Hub.Store.Read();
+        return view.Get(Name.Table, Name.KeyOf(row.Id), Math.Max(revision, view.OldestRevision)) is { } stored
+            ? DocumentRow.Read(stored.Value)
+            : null;
+    }
+
+    /// <summary>Closes all editors, and accepts no new ones.</summary>
+    public void End(Closing closing)
+    {
+        lock (_lock)
+        {
+            _end ??= closing;
+            _room.Close(_end);
+            foreach (var (editor, _, done) in _joining)
+            {
+                editor.Close(_end);
+                done.SetResult();
+            }
+
+            _joining.Clear();
+        }
+
+        Wake();
+    }
+
+    /// <summary>Runs until the room has ended and its last write is decided.</summary>
+    public async Task RunAsync()
+    {
+        await BackgroundTasks.RunAsync("document room", OnFailure.Log, _ => ServeAsync(), CancellationToken.None);
+        // This has an effect only if the room failed; otherwise it has already ended.
+        End(Closing.Failed);
+        await _writing;
+        lock (_lock)
+        {
+            _memory.Release();
+        }
+    }
+
+    private async Task ServeAsync()
+    {
+        try
+        {
+            End(await FollowAsync());
+        }
+        catch (StorageException failure)
+        {
+            Fail(failure);
+        }
+    }
+
+    private async Task<Closing> FollowAsync()
+    {
+        var changes = new RoomChanges(Hub, Name, Apply);
+        var revision = Hub.Store.Applied.Revision;
+        if (!await changes.LoadAsync(revision, CancellationToken.None))
+        {
+            return Closing.Compacted;
+        }
+
+        using var cursor = new ChangeCursor(Hub, changes.Filter, revision + 1);
+        Volatile.Write(ref _cursor, cursor);
+        var (opened, ticks) = (Hub.Time.GetTimestamp(), 0);
+        await using var clock = Hub.Time.CreateTimer(static room => ((OpenRoom)room!).NoteTick(), this, _tick, _tick);
+        while (true)
+        {
+            var step = await cursor.ReadAsync(changes.Begin(), CancellationToken.None);
+            if (step == FeedStep.Compacted)
+            {
+                return Closing.Compacted;
+            }
+
+            if (_isTickDue && Tick(Hub.Time.GetElapsedTime(opened), ++ticks) is { } closing)
+            {
+                return closing;
+            }
+
+            if (Admit(cursor.Next - 1, out var isAwaited) is { } end)
+            {
+                return end;
+            }
+
+            if (step == FeedStep.AtEnd && isAwaited)
+            {
+                // The hub is slightly behind the store, and may have no reason to wake this room, so read from the
+                // store.
+                cursor.MoveTo(cursor.Next);
+            }
+            else if (step == FeedStep.AtEnd)
+            {
+                await cursor.WaitAsync();
+            }
+        }
+    }
+
+    private void NoteTick()
+    {
+        _isTickDue = true;
+        Wake();
+    }
+
+    private Closing? Tick(TimeSpan now, int number)
+    {
+        _isTickDue = false;
+        Editor[] editors;
+        lock (_lock)
+        {
+            _room.Tick(now);
+            editors = number % TicksBetweenTokenChecks == 0 ? [.. _room.Editors] : [];
+        }
+
+        Array.ForEach(editors, static editor => editor.Check());
+        return _rooms.Host.Check(Name, _term);
+    }
+
+    /// <summary>Admits the waiting editors whose revision the room has reached.</summary>
+    /// <returns>Why the room ends; null when it continues.</returns>
+    private Closing? Admit(long reached, out bool isAwaited)
+    {
+        lock (_lock)
+        {
+            if (_room.End is { } end)
+            {
+                isAwaited = false;
+                return end;
+            }
+
+            var count = 0;
+            for (; count < _joining.Count && _joining[count].Revision <= reached; count++)
+            {
+                _room.Join(_joining[count].Editor);
+                _joining[count].Done.SetResult();
+            }
+
+            _joining.RemoveRange(0, count);
+            isAwaited = _joining.Count > 0;
+            if (!isAwaited && !_isWriting && _room.Editors.Count == 0)
+            {
+                _end ??= Closing.Left;
+            }
+
+            return _end;
+        }
+    }
+
+    private void Apply(long revision, IReadOnlyList<RowChange> changes)
+    {
+        lock (_lock)
+        {
+            _room.Apply(revision, changes);
+        }
+    }
+
+    private async Task WriteAsync(TaskCompletionSource writing)
+    {
+        try
+        {
+            for (var write = NextWrite(null, null); write is not null;)
+            {
+                write = NextWrite(write, write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write));
+            }
+        }
+        catch (StorageException failure)
+        {
+            Fail(failure);
+        }
+
+        writing.SetResult();
+    }
+
+    private RoomWrite? NextWrite(RoomWrite? last, Closing? refusal)
+    {
+        lock (_lock)
+        {
+            if (last is not null)
+            {
+                _room.Finish(last, refusal);
+            }
+
+            var next = _end is null ? _room.NextWrite() : null;
+            _isWriting = next is not null;
+            return next;
+        }
+    }
+
+    private void Fail(StorageException failure)
+    {
+        End(Closing.Failed);
+        _rooms.Host.Fail(failure);
+    }
+}

@@ -1,0 +1,152 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>What a Yjs client shares about itself, such as its cursor.</summary>
+/// <param name="Client">The client.</param>
+/// <param name="Clock">Rises with each change.</param>
+/// <param name="Json">The state; null when the client has left.</param>
+internal readonly record struct PresenceState(long Client, long Clock, byte[]? Json);
+
+/// <summary>The presence of the clients in a room (Yjs calls it awareness). It is never stored.</summary>
+internal sealed class Presence
+{
+    /// <summary>
+    /// A client counts its changes one by one. A higher clock would only leave it no way to continue.
+    /// </summary>
+    private const long MaximumClock = uint.MaxValue;
+
+    /// <summary>
+    /// Editors echo what they receive, so a client that left is remembered until those echoes have arrived.
+    /// </summary>
+    private static readonly TimeSpan _remembered = TimeSpan.FromSeconds(30);
+
+    private readonly Dictionary<long, Entry> _clients = [];
+
+    /// <summary>About how many bytes of memory it takes.</summary>
+    public long Memory { get; private set; }
+
+    public List<PresenceState> States =>
+        [.. _clients.Values.Select(static entry => entry.State).Where(static state => state.Json is not null)];
+
+    /// <summary>The maximum memory that an editor's message can add.</summary>
+    public static long CostOf(List<PresenceState> states) => Math.Min(
+        states.Sum(static state => CostOf(state)),
+        DocumentLimits.Presence + (DocumentLimits.PresentClients * DocumentLimits.CostOfMessage));
+
+    /// <summary>Applies an editor's presence states. States beyond its limits are silently dropped.</summary>
+    /// <returns>The changes to broadcast.</returns>
+    public List<PresenceState> Take(Editor editor, List<PresenceState> states, TimeSpan now)
+    {
+        var news = new List<PresenceState>();
+        foreach (var state in states)
+        {
+            var known = _clients.GetValueOrDefault(state.Client);
+            if (!IsAllowed(known, state, editor))
+            {
+                continue;
+            }
+
+            if (MayBeIgnored(known, state))
+            {
+                // A client that is told of its own leaving sends its state again, with a higher clock.
+                editor.Send(Messages.OfPresence([state with { Json = null }]));
+            }
+
+            if (!IsNews(known, state, editor))
+            {
+                continue;
+            }
+
+            Set(new Entry(state, editor, now));
+            news.Add(state);
+        }
+
+        return news;
+    }
+
+    /// <summary>Removes the clients of an editor. Their clocks stay, so that their next state is accepted.</summary>
+    /// <returns>The changes to broadcast.</returns>
+    public List<PresenceState> Leave(Editor editor, TimeSpan now)
+    {
+        var news = new List<PresenceState>();
+        foreach (var entry in _clients.Values.Where(entry => entry.Owner == editor).ToList())
+        {
+            news.Add(entry.State with { Json = null });
+            Set(new Entry(news[^1], null, now));
+        }
+
+        return news;
+    }
+
+    /// <summary>Whether all these clocks belong to clients whose presence this editor reports.</summary>
+    public bool AreOf(Editor editor, ClockSet clocks) =>
+        Array.TrueForAll(clocks.Ranges.ToArray(), range => _clients.GetValueOrDefault(range.Client)?.Owner == editor);
+
+    /// <summary>Forgets the clients that left long ago.</summary>
+    public void Forget(TimeSpan now)
+    {
+        foreach (var (client, entry) in _clients)
+        {
+            if (entry.State.Json is null && now - entry.Since > _remembered)
+            {
+                Count(entry, -1);
+                _ = _clients.Remove(client);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Whether the other editors may ignore this state. After a reconnect a client repeats its clock, with which they
+    /// saw it leave.
+    /// </summary>
+    private static bool MayBeIgnored(Entry? known, PresenceState state) =>
+        state is { Json: not null, Clock: > 0 }
+        && (known is null || (known.State.Json is null && known.State.Clock == state.Clock));
+
+    private static bool IsNews(Entry? known, PresenceState state, Editor editor)
+    {
+        if (known is null)
+        {
+            return state.Json is not null;
+        }
+
+        var leaves = state.Json is null && known.State.Json is not null && known.Owner == editor;
+        return state.Clock > known.State.Clock || (leaves && state.Clock == known.State.Clock);
+    }
+
+    private static long CostOf(PresenceState state) => DocumentLimits.CostOfMessage + (state.Json?.Length ?? 0);
+
+    /// <summary>
+    /// Checks the limits. A read-only editor may not send a state under a writer's client id, because the writer's Yjs
+    /// would adopt it as its own.
+    /// </summary>
+    private static bool IsAllowed(Entry? known, PresenceState state, Editor editor)
+    {
+        if (state.Clock > MaximumClock || (known?.Owner?.MayWrite == true && !editor.MayWrite))
+        {
+            return false;
+        }
+
+        var replaced = known?.Owner == editor ? known : null;
+        var size = editor.PresenceSize + (state.Json?.Length ?? 0) - (replaced?.State.Json?.Length ?? 0);
+        return size <= DocumentLimits.Presence
+            && (replaced is not null || editor.PresentClients < DocumentLimits.PresentClients);
+    }
+
+    private void Count(Entry? entry, int sign)
+    {
+        Memory += entry is null ? 0 : sign * CostOf(entry.State);
+        if (entry?.Owner is { } owner)
+        {
+            owner.PresenceSize += sign * (entry.State.Json?.Length ?? 0);
+            owner.PresentClients += sign;
+        }
+    }
+
+    private void Set(Entry entry)
+    {
+        Count(_clients.GetValueOrDefault(entry.State.Client), -1);
+        Count(_clients[entry.State.Client] = entry, 1);
+    }
+
+    private sealed record Entry(PresenceState State, Editor? Owner, TimeSpan Since);
+}

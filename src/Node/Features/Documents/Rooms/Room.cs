@@ -1,0 +1,386 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// The logic of one open Yjs document: it handles its editors' messages, queues their updates as rows, and decides on
+/// folds. It broadcasts an update only after its row is committed. It has no tasks, sockets or store;
+/// <see cref="OpenRoom"/> supplies those. Not thread-safe.
+/// </summary>
+internal sealed class Room
+{
+    private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long an editor whose update did not fit has to send its whole state, also on a slow link.</summary>
+    private static readonly TimeSpan _stateTimeout = TimeSpan.FromMinutes(10);
+
+    private readonly DocumentMeters _meters;
+    private readonly RoomMemory _memory;
+    private readonly List<Editor> _editors = [];
+    private readonly StoredRows _rows = new();
+    private readonly Presence _presence = new();
+    private readonly Audience _audience;
+    private readonly WriteQueue _queue;
+    private readonly Folding _folding;
+
+    /// <summary>This room's writes whose committed rows it has not received yet.</summary>
+    private readonly Dictionary<string, RoomWrite> _written = new(StringComparer.Ordinal);
+
+    /// <summary>What the rows held before the first removal since the last tick; null without one.</summary>
+    private UpdateOutline? _beforeRemovals;
+    private long _revision;
+    private TimeSpan _now;
+    private TimeSpan _lastHeartbeat;
+
+    /// <param name="meters">The counters.</param>
+    /// <param name="foldsEarly">By how many updates it folds early.</param>
+    /// <param name="memory">Its budget; null for none.</param>
+    public Room(DocumentMeters meters, int foldsEarly = 0, RoomMemory? memory = null)
+    {
+        _meters = meters;
+        _memory = memory ?? RoomMemory.Unlimited();
+        _audience = new Audience(_editors, _memory);
+        _folding = new Folding(_rows, foldsEarly);
+        _queue = new WriteQueue(_rows, editor => _folding.Ask(editor, _now));
+    }
+
+    /// <summary>Why the room can't continue; null while it can.</summary>
+    public Closing? End { get; private set; }
+
+    public IReadOnlyList<Editor> Editors => _editors;
+
+    public bool HasWrites => !_queue.IsEmpty;
+
+    public void Join(Editor editor)
+    {
+        _editors.Add(editor);
+        if (editor.MayWrite)
+        {
+            editor.Send(Messages.AskForNews(_rows.Union.Items));
+        }
+
+        if (_presence.States is { Count: > 0 } states)
+        {
+            editor.Send(Messages.OfPresence(states));
+        }
+    }
+
+    /// <summary>Removes an editor. What it has sent is still stored.</summary>
+    public void Leave(Editor editor)
+    {
+        _ = _editors.Remove(editor);
+        _folding.NoteLeft(editor);
+        Tell(_presence.Leave(editor, _now), but: null);
+    }
+
+    public void Receive(Editor editor, EditorMessage message)
+    {
+        if (editor.IsClosed)
+        {
+            return;
+        }
+
+        editor.IsListening = true;
+        switch (message)
+        {
+            case EditorMessage.WhatIsNew asked:
+                Sync(editor, asked.Known);
+                break;
+            case EditorMessage.Edit edit when editor.MayWrite:
+                Take(editor, edit);
+                break;
+            case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
+                editor.Send(Messages.PermissionDenied);
+                break;
+            case EditorMessage.LongAnswer when editor is { HasAnswered: true, RowsToFold: > 0, Overflow: null }:
+                // The document is too large to be folded, which is no fault of the editor.
+                editor.RowsToFold = 0;
+                _folding.NoteAnswer();
+                break;
+            case EditorMessage.LongAnswer when editor is { MayWrite: true, HasAnswered: false }:
+            case EditorMessage.LongEdit when editor.MayWrite:
+                Enqueue(new Waiting(editor, null), isAnswer: message is EditorMessage.LongAnswer);
+                break;
+            case EditorMessage.LongAnswer or EditorMessage.LongEdit:
+                editor.Close(editor.Overflow ?? Closing.LongMessage);
+                break;
+            case EditorMessage.IsSaved asked when editor.MayWrite:
+                AskSaved(editor, asked.Message);
+                break;
+            case EditorMessage.Present present when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
+                Tell(_presence.Take(editor, present.States, _now), but: editor);
+                break;
+            case EditorMessage.WhoIsThere:
+                editor.Send(Messages.OfPresence(_presence.States));
+                break;
+            case EditorMessage.Refused refused:
+                _meters.BadUpdates.Add(refused.Closing == Closing.Damaged ? 1 : 0);
+                editor.Close(refused.Closing);
+                break;
+        }
+    }
+
+    /// <summary>
+    /// Applies a complete committed transaction. The rows that exist when the room opens arrive here too.
+    /// </summary>
+    public void Apply(long revision, IReadOnlyList<RowChange> changes)
+    {
+        if (End is not null)
+        {
+            return;
+        }
+
+        _revision = Math.Max(_revision, revision);
+        var hadRows = _rows.Count > 0;
+        var hasRemoved = false;
+        var news = new List<(DocumentUpdate Update, Editor? Author)>();
+        foreach (var change in changes.Where(static change => change.Value is not null))
+        {
+            hasRemoved |= Remove(change.Id);
+            Add(revision, change.Id, change.Value!.Value, news);
+        }
+
+        _audience.SendUpdates(news);
+        foreach (var change in changes.Where(static change => change.Value is null))
+        {
+            hasRemoved |= Remove(change.Id);
+        }
+
+        if (hadRows && _rows.Count == 0)
+        {
+            Close(Closing.Removed);
+            _beforeRemovals = null;
+        }
+
+        if (!TryReserve(0, Admission.OrAlone))
+        {
+            Close(End ??= Closing.Busy);
+        }
+
+        if (hasRemoved)
+        {
+            _folding.NoteRemoved();
+        }
+
+        _folding.Ask(_editors, _now);
+    }
+
+    /// <summary>
+    /// The next write; null when nothing waits. The caller must <see cref="Finish"/> it before it takes another.
+    /// </summary>
+    public RoomWrite? NextWrite()
+    {
+        var write = _queue.Next();
+        if (write is { Updates.Count: > 0 })
+        {
+            // Prefer one of the room's latest rows as the witness, because it most likely still exists.
+            write.Witness = _written.Keys.FirstOrDefault() ?? _rows.AnyId;
+            _written.Add(write.Id, write);
+        }
+
+        return write;
+    }
+
+    /// <param name="write">The write.</param>
+    /// <param name="refusal">Why it was not committed, or may not have been; null when it was.</param>
+    public void Finish(RoomWrite write, Closing? refusal)
+    {
+        if (refusal is not null)
+        {
+            _ = _written.Remove(write.Id);
+        }
+        else if (write.BeginsFold)
+        {
+            _meters.Folds.Add();
+            _folding.NoteStored();
+        }
+
+        if (refusal is { Code: Closing.Restart })
+        {
+            Close(refusal);
+        }
+
+        _queue.Finish(write, refusal);
+    }
+
+    /// <summary>Does the periodic work: repairs, timeouts and heartbeats.</summary>
+    /// <param name="now">The time since the room was opened.</param>
+    public void Tick(TimeSpan now)
+    {
+        _now = now;
+        if (_beforeRemovals is not null && !_rows.Union.Covers(_beforeRemovals))
+        {
+            _folding.NoteLoss(now);
+        }
+
+        _beforeRemovals = null;
+        _folding.Ask(_editors, now);
+        foreach (var editor in _editors)
+        {
+            if (editor.Overflow is { } overflow && now - editor.AskedAt > _stateTimeout)
+            {
+                editor.Close(overflow);
+            }
+        }
+
+        // Release the memory of what was stored, and of editors that have left.
+        _ = TryReserve(0, Admission.OrAlone);
+        if (now - _lastHeartbeat >= _heartbeat)
+        {
+            _lastHeartbeat = now;
+            _presence.Forget(now);
+            _audience.Send(Messages.Heartbeat, but: null);
+        }
+    }
+
+    /// <summary>Closes all editors, and drops what waits to be stored.</summary>
+    public void Close(Closing closing)
+    {
+        _editors.ForEach(editor => editor.Close(closing));
+        _queue.Clear();
+    }
+
+    private bool TryReserve(long more, Admission admission) =>
+        _memory.TryResize(_rows.Memory + _queue.Memory + _presence.Memory + more, admission, _editors);
+
+    private void Sync(Editor editor, ClockSet known)
+    {
+        var removals = _rows.Union.Removals;
+#if CHAOS
+        removals = StateMachine.Mutant.Is(StateMachine.DocumentMutants.SendNoRemovals) ? new([]) : removals;
+#endif
+        var response = new SyncResponse(_rows.LackedBy(known), _revision, known, UpdateBuilder.Encode(removals));
+        editor.Send(new Outgoing(null, response));
+    }
+
+    private void Take(Editor editor, EditorMessage.Edit edit)
+    {
+        var isFold = edit.IsAnswer && editor is { HasAnswered: true, RowsToFold: > 0 };
+        var outline = edit.Update.Outline;
+        var waiting = new Waiting(editor, edit.Update, IsFold: isFold)
+        {
+            IsCopy = _rows.Count == 0 && !outline.IsEmpty && (edit.IsAnswer || !_presence.AreOf(editor, outline.Items)),
+        };
+        if (isFold)
+        {
+            TakeFold(waiting);
+            return;
+        }
+
+        if (edit.Update.Bytes.Length > DocumentLimits.Update)
+        {
+            Enqueue(new Waiting(editor, null), edit.IsAnswer);
+            return;
+        }
+
+        // A stored document may have any size, but long updates must fit into its owner's share.
+        if (!TryReserve(waiting.Memory, waiting.Memory > MemoryBudget.Small ? Admission.Strict : Admission.OrAlone))
+        {
+            editor.Close(Closing.Busy);
+            return;
+        }
+
+        Enqueue(waiting, edit.IsAnswer);
+    }
+
+    private void Enqueue(Waiting waiting, bool isAnswer)
+    {
+        var editor = waiting.From;
+        _queue.Add(waiting);
+        if (isAnswer && !editor.HasAnswered)
+        {
+            editor.HasAnswered = true;
+            editor.TakeHeldQuestions().ForEach(question => _queue.Add(new Waiting(editor, null, question)));
+        }
+    }
+
+    private void TakeFold(Waiting fold)
+    {
+        var editor = fold.From;
+        _folding.NoteState(editor, fold.Update!.Outline);
+        if (TryReserve(fold.Memory, Admission.OrAlone))
+        {
+            _queue.Add(fold);
+        }
+        else if (editor.Overflow is not null)
+        {
+            editor.Close(Closing.Busy);
+        }
+    }
+
+    private void AskSaved(Editor editor, byte[] question)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.DocumentMutants.SayItIsSavedEarly))
+        {
+            editor.Send(question);
+            return;
+        }
+#endif
+        if (editor.HasAnswered)
+        {
+            _queue.Add(new Waiting(editor, null, question));
+        }
+        else
+        {
+            editor.Hold(question);
+        }
+    }
+
+    private void Add(long revision, string id, ReadOnlyMemory<byte> value, List<(DocumentUpdate, Editor?)> news)
+    {
+        if (id == DocumentRow.RemovedId)
+        {
+            Close(End = Closing.Removed);
+            return;
+        }
+
+        if (id == DocumentRow.KeepVersionsId)
+        {
+            _rows.KeepsVersions = true;
+            return;
+        }
+
+        if ((_written.Remove(id, out var own) ? own.Updates : DocumentRow.Read(value)) is not { } updates)
+        {
+            _meters.BadUpdates.Add();
+            return;
+        }
+
+        for (var at = 0; at < updates.Count && _editors.Count > 0; at++)
+        {
+            if (!_rows.Union.Covers(updates[at].Outline))
+            {
+                news.Add((updates[at], own?.Authors[at]));
+            }
+        }
+
+        var row = StoredRow.Of(id, revision, updates);
+        _rows.Add(row);
+        if (!row.IsFold)
+        {
+            _folding.NoteAdded(row);
+        }
+    }
+
+    private bool Remove(string id)
+    {
+        _rows.KeepsVersions &= id != DocumentRow.KeepVersionsId;
+        if (!_rows.Has(id))
+        {
+            return false;
+        }
+
+        _beforeRemovals ??= _rows.Union;
+        _rows.Remove(id);
+        return true;
+    }
+
+    private void Tell(List<PresenceState> news, Editor? but)
+    {
+        if (news.Count > 0)
+        {
+            _audience.Send(Messages.OfPresence(news), but);
+        }
+    }
+}

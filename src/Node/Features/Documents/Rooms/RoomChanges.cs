@@ -1,0 +1,87 @@
+using System.Text;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>What a transaction did to a row of a document.</summary>
+/// <param name="Id">What follows the prefix in its key.</param>
+/// <param name="Value">Its new value; null when it was removed.</param>
+internal readonly record struct RowChange(string Id, ReadOnlyMemory<byte>? Value);
+
+/// <summary>Reads a document's current rows, and then each transaction that changes them.</summary>
+/// <param name="hub">The node's changes.</param>
+/// <param name="name">The document.</param>
+/// <param name="apply">Receives each complete transaction with its revision.</param>
+internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long, IReadOnlyList<RowChange>> apply)
+    : IChangeReceiver
+{
+    private const int SliceBytes = 1 << 20;
+
+    private readonly byte[] _prefix = name.Prefix();
+    private readonly List<RowChange> _changes = [];
+    private long _revision;
+    private long _read;
+
+    public ChangeFilter Filter => new(name.Table, _prefix);
+
+    /// <inheritdoc/>
+    public bool IsFull => _read >= SliceBytes;
+
+    /// <summary>Begins a slice.</summary>
+    public RoomChanges Begin()
+    {
+        _read = 0;
+        return this;
+    }
+
+    /// <summary>Reads the rows as of a revision, one slice for each permit from the hub.</summary>
+    /// <returns>False when that revision was compacted meanwhile.</returns>
+    public async Task<bool> LoadAsync(long revision, CancellationToken cancellation)
+    {
+        var rest = KeyRange.Prefix(_prefix);
+        do
+        {
+            await Task.Yield();
+            using var turn = await hub.TakeTurnAsync(cancellation);
+            using var view = hub.Store.Read();
+            if (revision < view.OldestRevision)
+            {
+                return false;
+            }
+
+            _read = 0;
+            foreach (var row in view.Range(name.Table, rest, revision).TakeWhile(_ => !IsFull))
+            {
+                apply(row.Revision, [Read(row.Key.Span, row)]);
+                rest = rest with { Start = (byte[])[.. row.Key.Span, 0] };
+            }
+        }
+        while (IsFull);
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public bool Take(IChangeWalk change)
+    {
+        _revision = change.Revision;
+        _changes.Add(Read(change.Key, change.ReadAfter()));
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public void EndTransaction()
+    {
+        if (_changes.Count > 0)
+        {
+            apply(_revision, _changes);
+            _changes.Clear();
+        }
+    }
+
+    private RowChange Read(ReadOnlySpan<byte> key, Row? row)
+    {
+        _read += key.Length + (row?.Value.Length ?? 0);
+        return new RowChange(Encoding.UTF8.GetString(key[_prefix.Length..]), row?.Value);
+    }
+}

@@ -1,0 +1,75 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// The memory of a long message for several editors. It is charged once, until the last of them has been sent the
+/// message.
+/// </summary>
+internal sealed class SharedMessage(Reservation reservation)
+{
+    private int _users = 1;
+
+    public void Retain() => Interlocked.Increment(ref _users);
+
+    public void Release()
+    {
+        if (Interlocked.Decrement(ref _users) == 0)
+        {
+            reservation.Dispose();
+        }
+    }
+}
+
+/// <summary>
+/// A room's share of the node's memory. It is charged to the token that opened the room, or else to a writer's.
+/// </summary>
+/// <param name="state">For the outlines of its rows, its presence, and the updates that wait to be stored.</param>
+/// <param name="messages">The pool for what waits to be sent.</param>
+internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
+{
+    /// <summary>Reservations grow in steps, because each change takes a node-wide lock.</summary>
+    private const int Step = 4 << 10;
+
+    private Reservation _state = state;
+
+    public static RoomMemory Unlimited()
+    {
+        var all = new MemoryBudget("unlimited", long.MaxValue / 4);
+        return new RoomMemory(all.Open(), all);
+    }
+
+    /// <summary>Resizes the reservation. If its owner's share is used up, the charge moves to a writer's.</summary>
+    public bool TryResize(long bytes, Admission admission, List<Editor> editors)
+    {
+        var amount = (bytes + Step - 1) / Step * Step;
+        if (_state.TryResize(amount, admission))
+        {
+            return true;
+        }
+
+        var writers = editors.Where(static editor => editor.MayWrite).Select(static editor => editor.Owner);
+        foreach (var owner in writers.Distinct().Where(owner => owner != _state.Owner))
+        {
+            var moved = _state.Pool.Open(owner);
+            if (moved.TryResize(amount, admission))
+            {
+                _state.Dispose();
+                _state = moved;
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Releases the reservation.</summary>
+    public void Release() => _state.Dispose();
+
+    /// <returns>Null when there is no memory for the message.</returns>
+    public SharedMessage? TryShare(byte[] message)
+    {
+        var reservation = messages.Open(_state.Owner);
+        return reservation.TryResize(message.Length, Admission.OrAlone) ? new SharedMessage(reservation) : null;
+    }
+}

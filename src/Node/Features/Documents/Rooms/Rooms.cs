@@ -1,0 +1,111 @@
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// The documents that are open on this node, which is the leader. Each has one room, which all its editors share.
+/// </summary>
+/// <param name="hub">The node's changes.</param>
+/// <param name="host">What rooms need of the node.</param>
+/// <param name="budgets">The node's memory.</param>
+internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) : IAsyncDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<DocumentName, OpenRoom> _open = [];
+    private readonly Dictionary<OpenRoom, Task> _running = [];
+    private int _editors;
+    private bool _isStopped;
+
+    public ChangeHub Hub => hub;
+
+    public IRoomHost Host => host;
+
+    public DocumentMeters Meters { get; } = new();
+
+    public NodeBudgets Budgets => budgets;
+
+    /// <summary>
+    /// The permit to parse or build a long message, which takes several times its length in memory. It is never held
+    /// while waiting for a socket.
+    /// </summary>
+    public SemaphoreSlim LongMessages { get; } = new(1);
+
+    public int Editors => Volatile.Read(ref _editors);
+
+    /// <summary>
+    /// Admits an editor to a document's room, until <see cref="Leave"/>. The editor may be closed when this returns.
+    /// </summary>
+    /// <param name="name">The document.</param>
+    /// <param name="editor">The editor.</param>
+    /// <param name="term">The term in which this node leads.</param>
+    public async Task<OpenRoom> JoinAsync(DocumentName name, Editor editor, long term)
+    {
+        OpenRoom? room;
+        Task? joined;
+        lock (_lock)
+        {
+            joined = _open.TryGetValue(name, out room) ? room.TryJoin(editor, term) : null;
+            if (room is null || joined is null)
+            {
+                room = new OpenRoom(this, name, term, editor.Owner);
+                joined = room.TryJoin(editor, term)!;
+                Start(room);
+            }
+        }
+
+        _ = Interlocked.Increment(ref _editors);
+        room.Wake();
+        await joined;
+        return room;
+    }
+
+    public void Leave(OpenRoom room, Editor editor)
+    {
+        room.Leave(editor);
+        editor.Release();
+        _ = Interlocked.Decrement(ref _editors);
+    }
+
+    /// <summary>Closes all editors, which then reconnect to another node.</summary>
+    /// <returns>Completes when no room runs any more.</returns>
+    public Task StopAsync()
+    {
+        KeyValuePair<OpenRoom, Task>[] running;
+        lock (_lock)
+        {
+            (_isStopped, running) = (true, [.. _running]);
+        }
+
+        Array.ForEach(running, static room => room.Key.End(Closing.Stopping));
+        return Task.WhenAll(running.Select(static room => room.Value));
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync() => await StopAsync();
+
+    private void Start(OpenRoom room)
+    {
+        if (_isStopped)
+        {
+            room.End(Closing.Stopping);
+            return;
+        }
+
+        _open[room.Name] = room;
+        _running[room] = BackgroundTasks.WatchAsync("document rooms", OnFailure.Log, Task.Run(() => RunAsync(room)));
+    }
+
+    private async Task RunAsync(OpenRoom room)
+    {
+        await room.RunAsync();
+        lock (_lock)
+        {
+            _ = _running.Remove(room);
+            if (_open.GetValueOrDefault(room.Name) == room)
+            {
+                _ = _open.Remove(room.Name);
+            }
+        }
+    }
+}

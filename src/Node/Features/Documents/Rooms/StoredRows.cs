@@ -1,0 +1,117 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>What a room remembers of a row. The updates themselves stay in the store.</summary>
+/// <param name="Id">What follows the prefix in its key.</param>
+/// <param name="Revision">The revision that wrote it.</param>
+/// <param name="Size">About how many bytes it has.</param>
+/// <param name="Updates">How many updates it has.</param>
+/// <param name="Outline">The combined outline of its updates.</param>
+internal sealed record StoredRow(string Id, long Revision, int Size, int Updates, UpdateOutline Outline)
+{
+    public static StoredRow Of(string id, long revision, List<DocumentUpdate> updates) => new(
+        id,
+        revision,
+        updates.Sum(DocumentRow.SizeOf),
+        updates.Count,
+        updates is [var only] ? only.Outline : OutlineOf(updates.ConvertAll(static one => one.Outline)));
+
+    public bool IsFold => Id.StartsWith(DocumentRow.FoldMark);
+
+    /// <summary>About how many bytes a room needs for it, with its share of the union.</summary>
+    public long Memory =>
+        DocumentLimits.CostOfRow
+        + ((Outline.Ranges + (long)(Outline.Collected?.Ranges.Length ?? 0)) * DocumentLimits.CostOfRange);
+
+    private static UpdateOutline OutlineOf(List<UpdateOutline> outlines) => UpdateOutline.Union(outlines) with
+    {
+        Collected = outlines.Exists(static one => one.Collected is not null)
+            ? UpdateOutline.CollectedIn(outlines)
+            : null,
+    };
+}
+
+/// <summary>The outlines of a document's committed rows, and their union.</summary>
+internal sealed class StoredRows
+{
+    private readonly Dictionary<string, StoredRow> _rows = new(StringComparer.Ordinal);
+    private UpdateOutline? _union;
+    private int? _largest;
+    private long _inFolds;
+
+    public int Count => _rows.Count;
+
+    public string? AnyId => _rows.Keys.FirstOrDefault();
+
+    public long Size { get; private set; }
+
+    public int Updates { get; private set; }
+
+    public long Ranges { get; private set; }
+
+    public long Memory { get; private set; }
+
+    /// <summary>Whether the document has a row <see cref="DocumentRow.KeepVersionsId"/>.</summary>
+    public bool KeepsVersions { get; set; }
+
+    /// <summary>The size of the last fold. A fold by release 0.3.0 has no mark, and is the largest row.</summary>
+    public long Folded =>
+        Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
+
+    /// <summary>All that the rows hold.</summary>
+    public UpdateOutline Union => _union ??= UpdateOutline.Union([.. _rows.Values.Select(static row => row.Outline)]);
+
+    public void Add(StoredRow row)
+    {
+        _rows.Add(row.Id, row);
+        Account(row, 1);
+        _largest = row.Size > _largest ? row.Size : _largest;
+        _union?.Items.Add(row.Outline.Items);
+        _union?.Removals.Add(row.Outline.Removals);
+    }
+
+    public bool Has(string id) => _rows.ContainsKey(id);
+
+    /// <summary>Removes a row. A union that was returned earlier does not change.</summary>
+    public void Remove(string id)
+    {
+        var row = _rows[id];
+        _ = _rows.Remove(id);
+        Account(row, -1);
+        _union = null;
+        _largest = row.Size == _largest ? null : _largest;
+    }
+
+    /// <summary>The rows with items that an editor lacks, the oldest first.</summary>
+    public List<StoredRow> LackedBy(ClockSet known) =>
+        [.. _rows.Values.Where(row => !known.Covers(row.Outline.Items)).OrderBy(static row => row.Revision)];
+
+    /// <summary>The rows that a state makes redundant, the largest first.</summary>
+    public List<StoredRow> CoveredBy(UpdateOutline state)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.DocumentMutants.FoldWithoutComparing))
+        {
+            return [.. _rows.Values];
+        }
+#endif
+        if (KeepsVersions && HasContentThatIsCollectedIn(state))
+        {
+            return [];
+        }
+
+        return [.. _rows.Values.Where(row => state.Covers(row.Outline)).OrderByDescending(static row => row.Size)];
+    }
+
+    /// <summary>Whether a state lacks deleted content that the rows may still have.</summary>
+    public bool HasContentThatIsCollectedIn(UpdateOutline state) => state.Collected is { } collected
+        && !UpdateOutline.CollectedIn(_rows.Values.Select(static row => row.Outline)).Covers(collected);
+
+    private void Account(StoredRow row, int sign)
+    {
+        Size += sign * row.Size;
+        Updates += sign * row.Updates;
+        Ranges += sign * row.Outline.Ranges;
+        Memory += sign * row.Memory;
+        _inFolds += row.IsFold ? sign * row.Size : 0;
+    }
+}

@@ -1,0 +1,214 @@
+using System.Text;
+
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Reads and slices one item of a Yjs update (encoding 1), which Yjs calls a struct. An item covers one clock or
+/// several.
+/// </summary>
+internal static class UpdateItem
+{
+    /// <summary>The first byte of an item that represents clocks which the update does not contain.</summary>
+    public const byte Gap = (byte)Content.Gap;
+
+    private const int HasOrigin = 0x80;
+    private const int HasRightOrigin = 0x40;
+    private const int HasMapKey = 0x20;
+
+    private enum Content
+    {
+        Collected,
+        Deleted,
+        Json,
+        Binary,
+        Text,
+        Embed,
+        Format,
+        Type,
+        Values,
+        Subdocument,
+        Gap,
+    }
+
+    private enum SharedType
+    {
+        XmlElement = 3,
+        XmlHook = 5,
+        XmlText = 6,
+    }
+
+    public static bool IsGap(byte info) => ContentOf(info) == Content.Gap;
+
+    public static bool IsCollected(byte info) => ContentOf(info) is Content.Collected or Content.Deleted;
+
+    /// <summary>Reads the rest of an item whose first byte was <paramref name="info"/>.</summary>
+    /// <returns>How many clocks the item takes.</returns>
+    public static long Read(ref WireReader reader, byte info, long client, long clock)
+    {
+        if (ContentOf(info) is Content.Collected or Content.Gap)
+        {
+            return reader.Number();
+        }
+
+        _ = ReadPosition(ref reader, info, client, clock);
+        return ReadContent(ref reader, ContentOf(info));
+    }
+
+    /// <summary>Cuts some clocks out of a valid item, as Yjs splits one.</summary>
+    /// <param name="item">The item.</param>
+    /// <param name="clock">Its first clock.</param>
+    /// <param name="part">The clocks to keep, which are not all.</param>
+    public static byte[] Slice(ReadOnlySpan<byte> item, long clock, ClockRange part)
+    {
+        var reader = new WireReader(item);
+        var info = reader.Byte();
+        var slice = new WireWriter();
+        if (ContentOf(info) == Content.Collected)
+        {
+            return slice.Byte(info).Number(part.End - part.Start).Written.ToArray();
+        }
+
+        var rightOrigin = ReadPosition(ref reader, info, part.Client, clock);
+        if (part.Start == clock)
+        {
+            _ = slice.Raw(item[..^reader.Rest.Length]);
+        }
+        else
+        {
+            // A later part has the preceding clock as its origin, and inherits its parent from there.
+            _ = slice.Byte((byte)(info | HasOrigin)).Number(part.Client).Number(part.Start - 1).Raw(rightOrigin);
+        }
+
+        SliceContent(ref reader, ContentOf(info), part.Start - clock, part.End - part.Start, slice);
+        return slice.Written.ToArray();
+    }
+
+    /// <summary>A clock near the middle of an item at which a cut damages no character.</summary>
+    public static long Middle(ReadOnlySpan<byte> item, ClockRange clocks)
+    {
+        var half = (clocks.End - clocks.Start) / 2;
+        var reader = new WireReader(item);
+        var info = reader.Byte();
+        if (ContentOf(info) != Content.Text)
+        {
+            return clocks.Start + half;
+        }
+
+        _ = ReadPosition(ref reader, info, clocks.Client, clocks.Start);
+        var isInPair = char.IsLowSurrogate(Encoding.UTF8.GetString(reader.Bytes())[(int)half]);
+        return clocks.Start + half - (isInPair ? 1 : 0);
+    }
+
+    private static Content ContentOf(byte info) => (Content)(info & 0x1f);
+
+    /// <summary>Reads an item's neighbours, or else its parent.</summary>
+    /// <returns>The bytes of its right neighbour; empty without one.</returns>
+    private static ReadOnlySpan<byte> ReadPosition(scoped ref WireReader reader, byte info, long client, long clock)
+    {
+        if ((info & HasOrigin) != 0)
+        {
+            ReadReference(ref reader, client, clock);
+        }
+
+        if ((info & HasRightOrigin) != 0)
+        {
+            var rest = reader.Rest;
+            ReadReference(ref reader, client, clock);
+            return rest[..^reader.Rest.Length];
+        }
+
+        if ((info & HasOrigin) == 0)
+        {
+            if (reader.Number() == 1)
+            {
+                _ = reader.Text();
+            }
+            else
+            {
+                ReadReference(ref reader, client, clock);
+            }
+
+            _ = (info & HasMapKey) != 0 ? reader.Text() : default;
+        }
+
+        return default;
+    }
+
+    private static void SliceContent(ref WireReader reader, Content content, long offset, long length, WireWriter slice)
+    {
+        if (content == Content.Text)
+        {
+            // Half of a surrogate pair becomes U+FFFD, as in Yjs.
+            var text = Encoding.UTF8.GetString(reader.Bytes());
+            _ = slice.Bytes(Encoding.UTF8.GetBytes(text, (int)offset, (int)length));
+            return;
+        }
+
+        _ = reader.Number();
+        _ = slice.Number(length);
+        if (content != Content.Deleted)
+        {
+            SkipValues(ref reader, content, offset);
+            var rest = reader.Rest;
+            SkipValues(ref reader, content, length);
+            _ = slice.Raw(rest[..^reader.Rest.Length]);
+        }
+    }
+
+    /// <summary>Yjs throws at an item that refers to itself, or to a later one of its client.</summary>
+    private static void ReadReference(ref WireReader reader, long client, long clock)
+    {
+        var (otherClient, otherClock) = (reader.Number(), reader.Number());
+        reader.Require(otherClient != client || otherClock < clock);
+    }
+
+    private static long ReadContent(ref WireReader reader, Content content)
+    {
+        switch (content)
+        {
+            case Content.Deleted:
+                return reader.Number();
+            case Content.Text:
+                // Clocks count UTF-16 units.
+                return Encoding.UTF8.GetCharCount(reader.Text());
+            case Content.Json or Content.Values:
+                var count = reader.Number();
+                SkipValues(ref reader, content, count);
+                return count;
+            case Content.Binary:
+                _ = reader.Bytes();
+                return 1;
+            case Content.Embed or Content.Format:
+                _ = content == Content.Format ? reader.Text() : default;
+                _ = reader.Json();
+                return 1;
+            case Content.Type:
+                var type = reader.Number();
+                reader.Require(type <= (long)SharedType.XmlText);
+                _ = (SharedType)type is SharedType.XmlElement or SharedType.XmlHook ? reader.Text() : default;
+                return 1;
+            case Content.Subdocument:
+                _ = reader.Text();
+                var hasOptions = reader.SkipValue();
+                reader.Require(hasOptions);
+                return 1;
+            default:
+                return 0;
+        }
+    }
+
+    private static void SkipValues(ref WireReader reader, Content content, long count)
+    {
+        for (var left = count; left > 0 && !reader.IsDamaged; left--)
+        {
+            if (content == Content.Json)
+            {
+                _ = reader.Json(orUndefined: true);
+            }
+            else
+            {
+                _ = reader.SkipValue();
+            }
+        }
+    }
+}

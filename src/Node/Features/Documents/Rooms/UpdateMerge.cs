@@ -1,0 +1,199 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Joins and splits valid updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. It uses clocks alone, so it
+/// collects no garbage: only an editor's Yjs does that.
+/// </summary>
+internal static class UpdateMerge
+{
+    /// <summary>The bytes at which a part of a long state ends. Only a single item makes a part longer.</summary>
+    private const int PartBytes = 2 << 20;
+
+    /// <summary>The bytes to which a client's first new item is cut, if its content can be cut.</summary>
+    private const int HeadBytes = 1 << 10;
+
+    /// <summary>The items of some updates, each clock once, without those that are known.</summary>
+    public static UpdateBuilder Join(IEnumerable<byte[]> updates, ClockSet known)
+    {
+        var joined = new UpdateBuilder();
+        foreach (var item in ItemsOf(updates, known))
+        {
+            joined.Add(item);
+        }
+
+        return joined;
+    }
+
+    /// <summary>
+    /// Splits a state into updates that fit into rows. The first ones have all removals and all items that are not
+    /// stored yet, so that editors get those at once.
+    /// </summary>
+    /// <returns>Null if a part is still too long.</returns>
+    public static List<DocumentUpdate>? Split(DocumentUpdate state, ClockSet stored)
+    {
+        if (state.Bytes.Length <= DocumentLimits.Update)
+        {
+            return [state];
+        }
+
+        var news = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
+        List<DocumentUpdate> parts = news.Bytes.Length <= DocumentLimits.Update ? [news] : SplitNews(news);
+        parts.AddRange(Pack(ItemsOf([state.Bytes], news.Outline.Items)));
+        _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
+        return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
+    }
+
+    /// <summary>
+    /// Yjs holds a client's items back until it has the clocks before them. The last part has each client's first
+    /// clocks and the removals, so editors show nothing of the update until they have all of it.
+    /// </summary>
+    private static List<DocumentUpdate> SplitNews(DocumentUpdate news)
+    {
+        var removals = UpdateBuilder.Encode(news.Outline.Removals);
+        var heads = new UpdateBuilder();
+        var rest = new List<EncodedItem>();
+        var client = -1L;
+        foreach (var item in ItemsOf([news.Bytes], new ClockSet([])))
+        {
+            var end = item.Clocks.Start;
+            if (item.Clocks.Client != client && HeadOf(item) is var head
+                && removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes)
+            {
+                heads.Add(head);
+                end = head.Clocks.End;
+            }
+
+            client = item.Clocks.Client;
+            if (end < item.Clocks.End)
+            {
+                rest.Add(item.Slice(item.Clocks with { Start = end }));
+            }
+        }
+
+        return [.. Pack(rest), Outlined(heads.Build(removals))];
+    }
+
+    private static EncodedItem HeadOf(EncodedItem item)
+    {
+        while (item.Bytes.Count > HeadBytes && UpdateItem.Middle(item.Bytes, item.Clocks) is var middle
+            && middle > item.Clocks.Start)
+        {
+            item = item.Slice(item.Clocks with { End = middle });
+        }
+
+        return item;
+    }
+
+    /// <summary>Puts items into updates without removals.</summary>
+    private static IEnumerable<DocumentUpdate> Pack(IEnumerable<EncodedItem> items)
+    {
+        var noRemovals = UpdateBuilder.Encode(new ClockSet([]));
+        var part = new UpdateBuilder();
+        foreach (var item in items.SelectMany(Shortened))
+        {
+            if (part.Length > 0 && part.Length + item.Bytes.Count > PartBytes)
+            {
+                yield return Outlined(part.Build(noRemovals));
+                part = new UpdateBuilder();
+            }
+
+            part.Add(item);
+        }
+
+        yield return Outlined(part.Build(noRemovals));
+    }
+
+    private static DocumentUpdate Outlined(byte[] update) =>
+        new(update, UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of a state is damaged"));
+
+    /// <summary>
+    /// Halves an item until its parts are short. Yjs joins all consecutively typed text into one item.
+    /// </summary>
+    private static IEnumerable<EncodedItem> Shortened(EncodedItem item)
+    {
+        if (item.Bytes.Count <= PartBytes)
+        {
+            return [item];
+        }
+
+        var middle = UpdateItem.Middle(item.Bytes, item.Clocks);
+        if (middle == item.Clocks.Start)
+        {
+            return [item];
+        }
+
+        return Shortened(item.Slice(item.Clocks with { End = middle }))
+            .Concat(Shortened(item.Slice(item.Clocks with { Start = middle })));
+    }
+
+    private static IEnumerable<EncodedItem> ItemsOf(IEnumerable<byte[]> updates, ClockSet known)
+    {
+        var runs = new List<EncodedItem>();
+        foreach (var update in updates)
+        {
+            AddRuns(update, runs);
+        }
+
+        // Yjs applies an update fastest when the highest client comes first.
+        var done = new ClockRange(-1, 0, 0);
+        foreach (var run in runs.OrderBy(static run => (-run.Clocks.Client, run.Clocks.Start)))
+        {
+            done = done.Client == run.Clocks.Client ? done : new ClockRange(run.Clocks.Client, 0, 0);
+            for (var rest = run; rest.Bytes.Count > 0 && done.End < run.Clocks.End;)
+            {
+                var item = TakeFirst(ref rest);
+                var wanted = item.Clocks with { Start = Math.Max(item.Clocks.Start, done.End) };
+                while (known.FirstMissing(wanted) is { } missing)
+                {
+                    yield return item.Slice(missing);
+                    wanted = wanted with { Start = missing.End };
+                }
+
+                done = done with { End = Math.Max(done.End, item.Clocks.End) };
+            }
+        }
+    }
+
+    /// <summary>Finds an update's runs: items that follow each other without a gap, which are kept as one.</summary>
+    private static void AddRuns(byte[] update, List<EncodedItem> runs)
+    {
+        var reader = new WireReader(update);
+        for (var clients = reader.Number(); clients > 0; clients--)
+        {
+            var (items, client, clock) = (reader.Number(), reader.Number(), reader.Number());
+            for (var isInRun = false; items > 0; items--)
+            {
+                var offset = update.Length - reader.Rest.Length;
+                var info = reader.Byte();
+                var clocks = new ClockRange(client, clock, clock + UpdateItem.Read(ref reader, info, client, clock));
+                var end = update.Length - reader.Rest.Length;
+                clock = clocks.End;
+                if (UpdateItem.IsGap(info))
+                {
+                    isInRun = false;
+                }
+                else if (isInRun)
+                {
+                    var first = runs[^1].Bytes.Offset;
+                    runs[^1] = new(runs[^1].Clocks with { End = clock }, new(update, first, end - first));
+                }
+                else
+                {
+                    runs.Add(new(clocks, new(update, offset, end - offset)));
+                    isInRun = true;
+                }
+            }
+        }
+    }
+
+    private static EncodedItem TakeFirst(ref EncodedItem run)
+    {
+        var reader = new WireReader(run.Bytes);
+        var info = reader.Byte();
+        var end = run.Clocks.Start + UpdateItem.Read(ref reader, info, run.Clocks.Client, run.Clocks.Start);
+        var length = run.Bytes.Count - reader.Rest.Length;
+        var first = new EncodedItem(run.Clocks with { End = end }, run.Bytes.Slice(0, length));
+        run = new EncodedItem(run.Clocks with { Start = end }, run.Bytes.Slice(length));
+        return first;
+    }
+}

@@ -1,0 +1,107 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// The ranges of clocks that a Yjs update (encoding 1) inserts and removes, without its content. Outlines let a room
+/// tell whether an update is new, without running Yjs.
+/// </summary>
+/// <param name="Items">The clocks of what it inserts.</param>
+/// <param name="Removals">The clocks of what it removes.</param>
+internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
+{
+    /// <summary>The clocks among the items whose content Yjs has garbage-collected; null for none.</summary>
+    public ClockSet? Collected { get; init; }
+
+    public int Ranges => Items.Ranges.Length + Removals.Ranges.Length;
+
+    public bool IsEmpty => Ranges == 0;
+
+    public static UpdateOutline Union(IReadOnlyCollection<UpdateOutline> outlines) => new(
+        ClockSet.Union(outlines.Select(static outline => outline.Items)),
+        ClockSet.Union(outlines.Select(static outline => outline.Removals)));
+
+    public static ClockSet CollectedIn(IEnumerable<UpdateOutline> outlines) =>
+        ClockSet.Union(outlines.Select(static outline => outline.Collected).OfType<ClockSet>());
+
+    /// <summary>Reads an update to its last byte.</summary>
+    /// <returns>Null when it is damaged.</returns>
+    public static UpdateOutline? Read(ReadOnlySpan<byte> update)
+    {
+        var reader = new WireReader(update);
+        var items = ReadItems(ref reader, out var collected);
+        var removals = ReadRemovals(ref reader);
+        if (!reader.IsWhole)
+        {
+            return null;
+        }
+
+        return new(new ClockSet(items), new ClockSet(removals))
+        {
+            Collected = collected is null ? null : new ClockSet(collected),
+        };
+    }
+
+    public bool Covers(UpdateOutline other) => Items.Covers(other.Items) && Removals.Covers(other.Removals);
+
+    private static List<ClockRange> ReadItems(ref WireReader reader, out List<ClockRange>? collected)
+    {
+        collected = null;
+        var ranges = new List<ClockRange>(1);
+        var count = reader.Number();
+        var clients = count > 1 ? new HashSet<long>() : null;
+        for (; count > 0 && !reader.IsDamaged; count--)
+        {
+            var (items, client, clock) = (reader.Number(), reader.Number(), reader.Number());
+
+            // Yjs would keep only the last list of a client, and so hold less than the outline says.
+            reader.Require(clients?.Add(client) != false);
+            for (; items > 0 && !reader.IsDamaged; items--)
+            {
+                var info = reader.Byte();
+                var end = clock + UpdateItem.Read(ref reader, info, client, clock);
+                reader.Require(end > clock && end <= WireReader.Largest);
+                if (!UpdateItem.IsGap(info))
+                {
+                    Append(ranges, new ClockRange(client, clock, end));
+                }
+
+                if (UpdateItem.IsCollected(info))
+                {
+                    Append(collected ??= [], new ClockRange(client, clock, end));
+                }
+
+                clock = end;
+            }
+        }
+
+        return ranges;
+    }
+
+    private static List<ClockRange> ReadRemovals(ref WireReader reader)
+    {
+        var ranges = new List<ClockRange>();
+        for (var clients = reader.Number(); clients > 0 && !reader.IsDamaged; clients--)
+        {
+            var client = reader.Number();
+            for (var count = reader.Number(); count > 0 && !reader.IsDamaged; count--)
+            {
+                var (clock, length) = (reader.Number(), reader.Number());
+                reader.Require(length > 0 && clock + length <= WireReader.Largest);
+                Append(ranges, new ClockRange(client, clock, clock + length));
+            }
+        }
+
+        return ranges;
+    }
+
+    private static void Append(List<ClockRange> ranges, ClockRange range)
+    {
+        if (ranges is [.., var last] && last.Client == range.Client && last.End == range.Start)
+        {
+            ranges[^1] = last with { End = range.End };
+        }
+        else
+        {
+            ranges.Add(range);
+        }
+    }
+}

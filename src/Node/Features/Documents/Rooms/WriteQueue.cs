@@ -1,0 +1,205 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>
+/// Turns the editors' pending messages into a room's writes, one at a time. Updates that arrive during one write share
+/// the next row.
+/// </summary>
+/// <param name="rows">The document's rows.</param>
+/// <param name="askForState">Requests an editor's complete state.</param>
+internal sealed class WriteQueue(StoredRows rows, Action<Editor> askForState)
+{
+    private const int SharedRowBytes = 256 << 10;
+
+    private readonly Queue<Waiting> _waiting = new();
+
+    /// <summary>The remaining steps of the running fold.</summary>
+    private readonly Queue<RoomWrite> _steps = new();
+
+    /// <summary>The editors of which an update was rejected. Their later updates would leave a gap.</summary>
+    private readonly HashSet<Editor> _refused = [];
+
+    private long _waitingMemory;
+
+    public bool IsEmpty => _waiting.Count == 0 && _steps.Count == 0;
+
+    /// <summary>The bytes of memory for all that is not stored yet.</summary>
+    public long Memory => _steps.Count == 0
+        ? _waitingMemory
+        : _waitingMemory + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
+
+    public void Add(Waiting waiting)
+    {
+        Account(waiting, 1);
+        _waiting.Enqueue(waiting);
+    }
+
+    /// <summary>The next write, which may have nothing to store. Null when nothing waits.</summary>
+    public RoomWrite? Next()
+    {
+        if (IsEmpty)
+        {
+            _refused.Clear();
+            return null;
+        }
+
+        if (_steps.TryDequeue(out var step))
+        {
+            return step;
+        }
+
+        if (_waiting.Peek().IsFold)
+        {
+            return BeginFold(_waiting.Dequeue());
+        }
+
+        var write = new RoomWrite();
+        var size = 0;
+        while (_waiting.TryPeek(out var next))
+        {
+            if (write.Settled.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
+            {
+                break;
+            }
+
+            size += next.Cost;
+            write.Settled.Add(_waiting.Dequeue());
+            if (next.IsTooLong)
+            {
+                Overflow(next.From, Closing.LongUpdate);
+            }
+            else if (next.Update is { } update && next.From.Overflow is null && !_refused.Contains(next.From))
+            {
+                AddUpdate(write, next.From, update);
+            }
+        }
+
+        return write;
+    }
+
+    /// <summary>Ends a write, and confirms the save checks that waited for it.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="refusal">Why it was not committed; null when it was.</param>
+    public void Finish(RoomWrite write, Closing? refusal)
+    {
+        if (refusal is not null)
+        {
+            Fail(write, refusal);
+        }
+        else if (write.CompletesState && write.Authors[0] is { Overflow: not null } author)
+        {
+            author.Overflow = null;
+            author.TakeHeldQuestions().ForEach(author.Send);
+        }
+
+        foreach (var waiting in write.Settled)
+        {
+            Account(waiting, -1);
+            if (waiting.Question is not { } question)
+            {
+                continue;
+            }
+
+            if (waiting.From.Overflow is null)
+            {
+                waiting.From.Send(question);
+            }
+            else
+            {
+                waiting.From.Hold(question);
+            }
+        }
+    }
+
+    /// <summary>Discards all pending messages. Their editors are closed, and send them again.</summary>
+    public void Clear()
+    {
+        _steps.Clear();
+        while (_waiting.TryDequeue(out var waiting))
+        {
+            Account(waiting, -1);
+        }
+    }
+
+    private void Account(Waiting waiting, int sign)
+    {
+        waiting.From.CountUnstored(sign * waiting.Cost);
+        _waitingMemory += sign * waiting.Memory;
+    }
+
+    private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
+    {
+        if (rows.Union.Covers(update.Outline))
+        {
+            return;
+        }
+
+        var most = rows.Union.Items.Covers(update.Outline.Items)
+            ? DocumentLimits.RowsWithRemovals
+            : DocumentLimits.Rows;
+        if (rows.Size > most)
+        {
+            Overflow(author, Closing.Full);
+            return;
+        }
+
+        if (rows.Ranges + update.Outline.Ranges > DocumentLimits.Ranges)
+        {
+            Overflow(author, Closing.Fragmented);
+            return;
+        }
+
+        write.Updates.Add(update);
+        write.Authors.Add(author);
+    }
+
+    private RoomWrite BeginFold(Waiting fold)
+    {
+        var steps = _refused.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
+        if (steps.Count == 0 && fold.From.Overflow is { } overflow)
+        {
+            Refuse(fold.From, overflow);
+        }
+
+        steps.ForEach(_steps.Enqueue);
+        var first = _steps.TryDequeue(out var step) ? step : new RoomWrite();
+        first.Settled.Add(fold);
+        return first;
+    }
+
+    private void Fail(RoomWrite write, Closing refusal)
+    {
+        _steps.Clear();
+        if (write.IsOptional)
+        {
+            return;
+        }
+
+        foreach (var author in write.Authors)
+        {
+            if (refusal.IsForSpace && !write.IsFold)
+            {
+                Overflow(author, refusal);
+            }
+            else
+            {
+                Refuse(author, refusal);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Handles an update that did not fit, by requesting its editor's complete state. That includes the update, can be
+    /// split, and may be smaller.
+    /// </summary>
+    private void Overflow(Editor editor, Closing cause)
+    {
+        editor.Overflow ??= cause;
+        askForState(editor);
+    }
+
+    private void Refuse(Editor editor, Closing closing)
+    {
+        _ = _refused.Add(editor);
+        editor.Close(closing);
+    }
+}

@@ -1,0 +1,108 @@
+using System.Text;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Access;
+
+/// <summary>A change to the row of a user or a role, or the rejection of that change.</summary>
+/// <param name="Value">Its new value; null to delete it.</param>
+/// <param name="Format">The oldest entry format that supports the new value.</param>
+/// <param name="Refusal">Why the change is rejected; null if it is accepted.</param>
+internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Refusal = null)
+{
+    /// <summary>A rejection.</summary>
+    public static implicit operator RowEdit(EtcdStatus refusal) => new(null, Refusal: refusal);
+
+    /// <summary>An edit that stores a token.</summary>
+    public static RowEdit Of(TokenRow token) => new(token.ToJson(), token.Format);
+}
+
+/// <summary>Reads and edits the system rows that store users and roles, for etcd's Auth service.</summary>
+/// <param name="api">The node's services.</param>
+/// <param name="proposals">Proposes the edits.</param>
+/// <param name="reads">Provides views of the rows.</param>
+internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, EtcdReads reads)
+{
+    /// <summary>etcd's name for the role that may do everything.</summary>
+    public const string Root = "root";
+
+    private static readonly EtcdStatus _tooNew = new(
+        StatusCode.FailedPrecondition,
+        "raftcluster: roles with key ranges and short passwords need state version 5, which all members must have: "
+        + "'raftctl status' shows them");
+
+    /// <summary>The right of a built-in role; null for any other name.</summary>
+    public static Right? FixedRightOf(string role) =>
+        role == Root ? Right.Admin : Rights.Read(role) is not Right.Site and var right ? right : null;
+
+    /// <summary>Builds a response from a linearizable read of the rows.</summary>
+    public async ValueTask<Reply> ReadAsync(EtcdCall call, Func<IRowReader, Reply> answer)
+    {
+        if (await reads.ConfirmAsync(call) is { } late)
+        {
+            return late;
+        }
+
+        using var rows = reads.Read();
+        return answer(rows);
+    }
+
+    /// <summary>Edits a row with compare-and-swap, and retries if the row was changed concurrently.</summary>
+    /// <param name="call">The request.</param>
+    /// <param name="table">The row's table.</param>
+    /// <param name="name">Its key.</param>
+    /// <param name="edit">
+    /// Computes the edit from the current rows and from the row, which is null if it does not exist.
+    /// </param>
+    /// <param name="answer">The response for a success.</param>
+    public async ValueTask<Reply> EditAsync(
+        EtcdCall call, string table, string name, Func<IRowReader, Row?, RowEdit> edit, IMessage answer)
+    {
+        var key = Encoding.UTF8.GetBytes(name);
+        while (true)
+        {
+            if (await reads.ConfirmAsync(call) is { } late)
+            {
+                return late;
+            }
+
+            Row? held;
+            RowEdit next;
+            using (var rows = reads.Read())
+            {
+                held = key.Length == 0 ? null : rows.Get(table, key, rows.Position.Revision);
+                next = edit(rows, held);
+            }
+
+            if (next.Refusal is { } refusal)
+            {
+                return refusal;
+            }
+
+            var transaction = new Transaction(
+                [],
+                [Condition.OnNumber(table, key, ConditionSubject.Revision, Comparison.Equal, held?.Revision ?? 0)],
+                [next.Value is { } value
+                    ? new Operation.Put(table, key, value, SystemTables.ContentType)
+                    : new Operation.Delete(table, key)],
+                []);
+            var format = table == SystemTables.Tokens ? Math.Max(next.Format, TokenName.FormatOf(name)) : next.Format;
+            var (outcome, failed) = await proposals.ProposeAsync(
+                EntryCodec.EncodeTransactionOf(format, transaction), call);
+            if (outcome is null)
+            {
+                return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed!;
+            }
+
+            if (outcome is Outcome.Transacted { Succeeded: true })
+            {
+                // The next request on this node must see the new rights.
+                await api.Session.CatchUpAsync();
+                return Reply.Of(answer);
+            }
+        }
+    }
+}

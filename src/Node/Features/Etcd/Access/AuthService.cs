@@ -1,0 +1,93 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd.Access;
+
+/// <summary>
+/// The login methods of etcd's <c>Auth</c> service. An etcd user is the name of a token, and the password is either the
+/// token's secret or a password from which that secret is derived.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="reads">Provides views of the rows.</param>
+internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdReads reads)
+{
+    /// <summary>Reports whether clients need to log in.</summary>
+    public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>
+        new(Reply.Of(new AuthStatusResponse { Header = headers.At(0), Enabled = api.Authenticator is not null }));
+
+    /// <summary>Logs a client in.</summary>
+    public async ValueTask<Reply> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
+    {
+        if (api.Authenticator is not { } authenticator)
+        {
+            return EtcdStatus.AuthenticationOff;
+        }
+
+        var salted = FindSalted(request.Name);
+        if (await OpenAsync(call, request, salted) is { } opened)
+        {
+            return opened;
+        }
+
+        var named = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal) ? request.Password : $"{request.Name}.{request.Password}";
+        foreach (var token in IsRoot(request.Name) ? [request.Password, named] : (string[])[named])
+        {
+            var (caller, problem) = await FindAsync(authenticator, new Credentials($"Bearer {token}"));
+            if (problem is { Retryable: true })
+            {
+                return EtcdStatus.NoLeader;
+            }
+
+            // A token from the admin token file has no name, so it logs in as etcd's user root.
+            if (caller is not null && (token == named || caller.Name == Authenticator.NameOfFile))
+            {
+                return Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = token });
+            }
+        }
+
+        // The password may be newer than this node's rows.
+        if (await reads.ConfirmAsync(call) is { } unconfirmed)
+        {
+            return unconfirmed;
+        }
+
+        var newest = FindSalted(request.Name);
+        return (newest?.Password == salted?.Password ? null : await OpenAsync(call, request, newest))
+            ?? EtcdStatus.AuthenticationFailed;
+    }
+
+    /// <summary>Finds a user whose secret is derived from a password.</summary>
+    private TokenRow? FindSalted(string name)
+    {
+        using var rows = reads.Read();
+        return TokenRow.Find(rows, name) is { Password: not null } token ? token : null;
+    }
+
+    /// <returns>The response; null without such a user, or for a wrong password.</returns>
+    private async ValueTask<Reply?> OpenAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
+    {
+        if (user is null)
+        {
+            return null;
+        }
+
+        var address = call.Http.Http.Connection.RemoteIpAddress?.ToString() ?? "";
+        var (secret, isBusy) = await api.Passwords.OpenAsync(
+            request.Name, user, request.Password, address, call.Deadline.Token);
+        if (isBusy)
+        {
+            return (Reply)EtcdStatus.TooManyRequests;
+        }
+
+        return secret is not null && !api.Authenticator!.HasEnded(user)
+            ? Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = $"{request.Name}.{secret}" })
+            : default(Reply?);
+    }
+
+    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator authenticator, Credentials shown) =>
+        authenticator.Find(shown) is { } known ? (known, null) : await authenticator.FindNewestAsync(shown);
+
+    private static bool IsRoot(string name) => name is "root" or Authenticator.NameOfFile;
+}

@@ -1,0 +1,50 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Features.Etcd.Access;
+
+/// <summary>Authenticates etcd clients, and rejects bad credentials with the statuses that etcd uses.</summary>
+/// <param name="api">The node's services.</param>
+internal sealed class EtcdAccess(NodeServices api)
+{
+    private const string Scheme = "Bearer ";
+
+    /// <summary>
+    /// Reads a request's credentials. etcd's clients send the token without a scheme, in the header <c>token</c> or
+    /// <c>Authorization</c>, or present a certificate.
+    /// </summary>
+    public static Credentials ShownBy(HttpRequest request, NodeSecurity security)
+    {
+        var text = request.Headers["token"].ToString() is { Length: > 0 } token ? token : request.Headers.Authorization.ToString();
+        return text.Length == 0 ? HttpCredentials.OfCertificate(request, security)
+            : new(text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? text : Scheme + text);
+    }
+
+    /// <summary>Authenticates a client.</summary>
+    /// <returns>The caller or the rejection. Both are null if the node requires no tokens.</returns>
+    public async ValueTask<(Caller? Caller, EtcdStatus? Refusal)> AdmitAsync(Credentials shown)
+    {
+        if (api.Authenticator is not { } keeper)
+        {
+            return (null, null);
+        }
+
+        if (shown is { Authorization.Length: 0, Name: null })
+        {
+            return (null, shown.Doubt is null ? EtcdStatus.UserEmpty : EtcdStatus.PermissionDenied);
+        }
+
+        if (keeper.Find(shown) is { } known)
+        {
+            return (known, null);
+        }
+
+        var (caller, problem) = await keeper.FindNewestAsync(shown);
+        return caller is not null ? (caller, null)
+            // The token may be newer than this node's rows. Do not call it invalid, because clients would discard it.
+            : problem!.Retryable ? (null, EtcdStatus.NoLeader)
+            : (null, shown.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
+    }
+}

@@ -1,0 +1,119 @@
+using System.Text.Json;
+using Google.Protobuf;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd.Access;
+
+/// <summary>
+/// Records administrative calls of etcd's API in the audit log, under the action names that the HTTP API uses.
+/// </summary>
+/// <param name="http">The request.</param>
+internal sealed partial class EtcdAudit(Call http)
+{
+    private static readonly JsonFormatter _formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+
+    /// <summary>Runs an action, and writes an audit line before and after it.</summary>
+    /// <param name="method">The method, which must have an audit action.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="answer">Runs the action.</param>
+    public async ValueTask<Reply> AnswerAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> answer)
+    {
+        if (http.Api.Audit is not { } audit)
+        {
+            return await answer();
+        }
+
+        AuditEntry entry;
+        try
+        {
+            entry = await audit.BeginAsync(ActionOf(method, json => WriteBody(json, request)));
+        }
+        catch (Exception failed) when (AuditLog.IsFailure(failed))
+        {
+            return new EtcdStatus(
+                StatusCode.Unavailable, $"raftcluster: what is asked for can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}");
+        }
+
+        var reply = await answer();
+        var outcome = reply.Status.Code switch
+        {
+            StatusCode.Ok => AuditLog.Applied,
+            StatusCode.Unavailable or StatusCode.Unknown => AuditLog.Unknown,
+            _ => AuditLog.NotApplied,
+        };
+        try
+        {
+            await audit.EndAsync(entry, outcome, json => WriteEnd(json, reply.Status));
+        }
+        catch (Exception failed) when (AuditLog.IsFailure(failed))
+        {
+            LogLost(http.Api.Log, outcome, entry.Action.Name, entry.Id, audit.Path, OneLine.Of(failed));
+        }
+
+        return reply;
+    }
+
+    /// <summary>Records that a request for an action was rejected.</summary>
+    public async ValueTask RefuseAsync(EtcdMethod method, EtcdStatus refusal)
+    {
+        if (method.Action is null
+            || http.Api.Audit is not { } audit
+            || (http.Caller is null ? audit.Strangers : audit.Refusals).Take() is not { } leftOut)
+        {
+            return;
+        }
+
+        try
+        {
+            await audit.NoteAsync(ActionOf(method, json =>
+            {
+                json.WriteString("outcome", AuditLog.NotApplied);
+                WriteEnd(json, refusal);
+                if (leftOut > 0)
+                {
+                    json.WriteNumber("leftOut", leftOut);
+                }
+            }));
+        }
+        catch (Exception failed) when (AuditLog.IsFailure(failed))
+        {
+            LogLost(http.Api.Log, AuditLog.NotApplied, method.Action, "", audit.Path, OneLine.Of(failed));
+        }
+    }
+
+    private AuditAction ActionOf(EtcdMethod method, Action<Utf8JsonWriter> more) => new(method.Action!, json => Audited.WriteAsker(json, http), json =>
+    {
+        json.WriteString("method", http.Method);
+        json.WriteString("path", http.Target.Path);
+        more(json);
+    });
+
+    private static void WriteEnd(Utf8JsonWriter json, EtcdStatus status)
+    {
+        json.WriteNumber("status", (int)status.Code);
+        if (status.Text.Length > 0)
+        {
+            json.WriteString("problem", status.Text);
+        }
+    }
+
+    /// <summary>Writes the request in the JSON gateway's format, without secrets.</summary>
+    private static void WriteBody(Utf8JsonWriter json, IMessage request)
+    {
+        json.WritePropertyName("body");
+        json.WriteRawValue(_formatter.Format(request switch
+        {
+            AuthUserAddRequest add => new AuthUserAddRequest { Name = add.Name, Options = add.Options },
+            AuthUserChangePasswordRequest change => new AuthUserChangePasswordRequest { Name = change.Name },
+            _ => request,
+        }));
+    }
+
+    [LoggerMessage(23, LogLevel.Error, "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}")]
+    private static partial void LogLost(ILogger logger, string outcome, string action, string id, string file, string reason);
+}

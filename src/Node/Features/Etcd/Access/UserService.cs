@@ -1,0 +1,187 @@
+using System.Text;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Access;
+
+/// <summary>
+/// The user methods of etcd's <c>Auth</c> service. A user is a token, which has one built-in role and may be granted
+/// defined roles.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="rows">Reads and edits the tokens.</param>
+internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessRows rows)
+{
+    private static readonly EtcdStatus _switch = new(
+        StatusCode.FailedPrecondition, "raftcluster: nodes ask clients who they are when they are started with --admin-token-file");
+
+    private static readonly EtcdStatus _empty = new(StatusCode.InvalidArgument, "raftcluster: the password is empty");
+
+    private static readonly EtcdStatus _hashed = EtcdStatus.Unsupported(
+        "raftcluster: hashedPassword is not supported, because nodes have no bcrypt: send the password itself");
+
+    /// <summary>
+    /// Succeeds only if authentication is already in the requested state, because a startup option of the nodes
+    /// controls it.
+    /// </summary>
+    public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
+        new(api.Authenticator is null ? _switch : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
+
+    /// <inheritdoc cref="EnableAsync"/>
+    public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
+        new(api.Authenticator is not null ? _switch : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
+
+    /// <summary>Creates a token, which at first may only monitor the cluster.</summary>
+    public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)
+    {
+        if (request.Name.Length == 0)
+        {
+            return EtcdStatus.UserEmpty;
+        }
+
+        if (!TokenName.IsValid(request.Name) || request.Name == Authenticator.NameOfFile)
+        {
+            return new EtcdStatus(StatusCode.InvalidArgument, $"raftcluster: '{request.Name}' is no name of a token: {TokenName.Form}");
+        }
+
+        var isByCertificate = request.Options?.NoPassword == true;
+        if (!isByCertificate && request.Password.Length == 0)
+        {
+            return request.HashedPassword.Length > 0 ? _hashed : _empty;
+        }
+
+        var (hash, salt) = await api.Passwords.KeepAsync(
+            isByCertificate ? TokenRow.NewSecret() : request.Password, call.Deadline.Token);
+        return await rows.EditAsync(
+            call,
+            SystemTables.Tokens,
+            request.Name,
+            (_, held) => held is null
+                ? Store(call, new TokenRow(Right.Monitor, [], [.. hash]) { Password = salt })
+                : EtcdStatus.UserExists,
+            new AuthUserAddResponse { Header = headers.At(0) });
+    }
+
+    /// <summary>Returns a user's roles.</summary>
+    public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request) =>
+        (call.Caller?.Name == request.Name ? null : call.Refuse(Right.Admin)) ?? await rows.ReadAsync(call, view =>
+            TokenRow.Find(view, request.Name) is { } user
+                ? Reply.Of(new AuthUserGetResponse { Header = headers.At(0), Roles = { RolesOf(user, view) } })
+                : EtcdStatus.UserNotFound);
+
+    /// <summary>Lists the users.</summary>
+    public async ValueTask<Reply> ListAsync(EtcdCall call, AuthUserListRequest request) =>
+        await rows.ReadAsync(call, view =>
+        {
+            var names = view.Range(SystemTables.Tokens, KeyRange.All, view.Position.Revision)
+                .Select(static row => Encoding.UTF8.GetString(row.Key.Span));
+            return Reply.Of(new AuthUserListResponse { Header = headers.At(0), Users = { names } });
+        });
+
+    /// <summary>Revokes a token.</summary>
+    public ValueTask<Reply> DeleteAsync(EtcdCall call, AuthUserDeleteRequest request) => EditAsync(
+        call, request.Name, static (_, _) => new RowEdit(null, EntryFormats.OfTransactions),
+        new AuthUserDeleteResponse { Header = headers.At(0) });
+
+    /// <summary>Gives a token another secret.</summary>
+    public async ValueTask<Reply> ChangePasswordAsync(EtcdCall call, AuthUserChangePasswordRequest request)
+    {
+        if (request.Password.Length == 0)
+        {
+            return request.HashedPassword.Length > 0 ? _hashed : _empty;
+        }
+
+        var (hash, salt) = await api.Passwords.KeepAsync(request.Password, call.Deadline.Token);
+        return await EditAsync(
+            call,
+            request.Name,
+            (_, user) => Store(call, user with { Hash = [.. hash], Password = salt }),
+            new AuthUserChangePasswordResponse { Header = headers.At(0) });
+    }
+
+    /// <summary>Grants a role to a token.</summary>
+    public ValueTask<Reply> GrantAsync(EtcdCall call, AuthUserGrantRoleRequest request) => EditAsync(
+        call, request.User, (view, user) => RefuseLonger(call, user) ?? Grant(user, request.Role, view),
+        new AuthUserGrantRoleResponse { Header = headers.At(0) });
+
+    /// <summary>Revokes a role from a token.</summary>
+    public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthUserRevokeRoleRequest request) => EditAsync(
+        call, request.Name, (_, user) => Revoke(user, request.Role),
+        new AuthUserRevokeRoleResponse { Header = headers.At(0) });
+
+    private static EtcdStatus? RefuseLonger(EtcdCall call, TokenRow user) =>
+        EtcdRefusals.OfAny(call.Caller?.RequireNoLonger(user));
+
+    private static RowEdit Store(EtcdCall call, TokenRow user) => RefuseLonger(call, user) ?? RowEdit.Of(user);
+
+    private static IEnumerable<string> RolesOf(TokenRow user, IRowReader view)
+    {
+        var defined = user.RolesIn(view).Select(static role => role.Name).ToList();
+        var own = Rights.Text(user.Right);
+        if (user.Right == Right.Admin && RoleRow.Find(view, own) is not null)
+        {
+            own = AccessRows.Root;
+        }
+
+        return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(own)).Distinct().Order(
+            StringComparer.Ordinal);
+    }
+
+    private static RowEdit Grant(TokenRow user, string role, IRowReader view)
+    {
+        if (RoleRow.Find(view, role) is { } defined)
+        {
+            var roles = user.Roles.RemoveAll(held => held.Name == role).Add(new RoleGrant(role, defined.Created));
+            return user.Right == Right.Site || roles.Length > RoleGrant.Most
+                ? new EtcdStatus(
+                    StatusCode.FailedPrecondition,
+                    $"raftcluster: a user has at most {RoleGrant.Most} roles, and the token of a site has none")
+                : RowEdit.Of(user with { Roles = roles });
+        }
+
+        if (AccessRows.FixedRightOf(role) is not { } right)
+        {
+            return EtcdStatus.RoleNotFound;
+        }
+
+        if (user.Right == Right.Site)
+        {
+            return new EtcdStatus(StatusCode.FailedPrecondition, "raftcluster: the token of a site has no other role");
+        }
+
+        // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
+        return user.On.IsEmpty || right is not Right.Admin
+            ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
+            : new EtcdStatus(StatusCode.FailedPrecondition,
+                $"raftcluster: the user is for some keys alone, and {role} is for all: make the token anew");
+    }
+
+    private static RowEdit Revoke(TokenRow user, string role)
+    {
+        // One name may mean both a defined role and the built-in one. The user loses both.
+        var rest = user with { Roles = user.Roles.RemoveAll(held => held.Name == role) };
+        if (user.Right == AccessRows.FixedRightOf(role))
+        {
+            // Keep the token's key restrictions, or the next built-in role would apply to all rows.
+            return RowEdit.Of(rest with { Right = Right.Monitor });
+        }
+
+        return rest.Roles.Length < user.Roles.Length ? RowEdit.Of(rest) : EtcdStatus.RoleNotGranted;
+    }
+
+    /// <summary>Edits an existing token, and drops its grants of roles that were deleted.</summary>
+    private ValueTask<Reply> EditAsync(
+        EtcdCall call, string name, Func<IRowReader, TokenRow, RowEdit> edit, IMessage answer) => rows.EditAsync(
+        call,
+        SystemTables.Tokens,
+        name,
+        (view, _) => TokenRow.Find(view, name) is { } user
+            ? edit(view, user with { Roles = user.RolesIn(view) })
+            : EtcdStatus.UserNotFound,
+        answer);
+}

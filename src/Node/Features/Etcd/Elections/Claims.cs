@@ -1,0 +1,224 @@
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Leases;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Features.Etcd.Watches;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Elections;
+
+/// <summary>
+/// Implements the waiting behind etcd's locks and elections. A contender claims a name by writing a row on its lease,
+/// with the key <c>name/lease</c> (the lease in hexadecimal), and the oldest row holds the name. etcd's Go client
+/// writes the same rows, so its locks and elections work together with these.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="transactions">Writes rows.</param>
+/// <param name="leases">Creates leases for clients that supply none.</param>
+internal sealed class Claims(NodeServices api, TransactionService transactions, LeaseService leases)
+{
+    /// <summary>The TTL in seconds of a lease that is created for such a client, as in etcd.</summary>
+    private const long OwnLease = 60;
+
+    private static readonly TimeSpan _renewal = TimeSpan.FromSeconds(OwnLease / 3);
+
+    private readonly ClaimQueues _queues = new(api.Session.Read, api.LongReads);
+
+    /// <summary>The keys of all claims to a name.</summary>
+    public static WatchCreateRequest KeysOf(ByteString name)
+    {
+        byte[] prefix = [.. name.Span, (byte)'/'];
+        return new WatchCreateRequest { Key = ByteString.CopyFrom(prefix), RangeEnd = ByteString.CopyFrom(KeyRange.Prefix(prefix).End.Span) };
+    }
+
+    /// <summary>
+    /// Claims a name, and waits until all older claims are gone. If the wait fails or is cancelled, the claim is
+    /// removed.
+    /// </summary>
+    /// <param name="call">The request.</param>
+    /// <param name="name">The name.</param>
+    /// <param name="lease">The client's lease; 0 when it has none.</param>
+    /// <param name="value">The row's value.</param>
+    /// <returns>The claim, which now holds the name; or the rejection.</returns>
+    public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> HoldAsync(EtcdCall call, ByteString name, long lease, ByteString value)
+    {
+        call.Aborted.ThrowIfCancellationRequested();
+        if (RefuseWait(call, name) is { } denied)
+        {
+            return (null, denied);
+        }
+
+        var own = lease == 0;
+        if (own)
+        {
+            var grant = new LeaseGrantRequest { TTL = OwnLease };
+            var reply = await call.StepAsync(
+                step => leases.GrantAsync(step.Asking(LeaseService.Grant, grant), grant), outlivesClient: true);
+            if (reply.Message is not LeaseGrantResponse granted)
+            {
+                return (null, reply.Status);
+            }
+
+            lease = granted.ID;
+        }
+
+        Claim? claim = null;
+        var holds = false;
+        try
+        {
+            (claim, var refusal) = await EnterAsync(call, name, lease, value);
+            refusal ??= await WaitAsync(call, claim!, own) ?? CheckToken(call, claim!);
+            call.Aborted.ThrowIfCancellationRequested();
+            holds = refusal is null;
+            return (holds ? claim : null, refusal);
+        }
+        finally
+        {
+            if (!holds)
+            {
+                await LeaveAsync(call, claim, own ? lease : 0);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Runs a transaction, whichever node leads. It continues if the client leaves, because a claim that was written
+    /// unnoticed would stay as long as its lease.
+    /// </summary>
+    public async ValueTask<(TxnResponse? Answer, EtcdStatus? Refusal)> TransactAsync(EtcdCall call, TxnRequest request)
+    {
+        var reply = await call.StepAsync(
+            step => transactions.TransactAsync(step.Asking(TransactionService.Method, request), request),
+            outlivesClient: true);
+        return reply.Message is TxnResponse answer ? (answer, null) : (null, reply.Status);
+    }
+
+    /// <summary>Builds a transaction that runs an operation only if the claim still exists.</summary>
+    public static TxnRequest IfHeld(ByteString key, long created, RequestOp then) => new()
+    {
+        Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Create, Result = Compare.Types.CompareResult.Equal, CreateRevision = created } },
+        Success = { then },
+    };
+
+    /// <summary>Builds a put of a claim's row.</summary>
+    public static RequestOp Put(ByteString key, long lease, ByteString value) =>
+        new() { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value } };
+
+    /// <summary>Waiting reveals whether others have claims, so it needs the right to read all of them.</summary>
+    private static EtcdStatus? RefuseWait(EtcdCall call, ByteString name) =>
+        call.RefuseRead(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']));
+
+    /// <summary>
+    /// Checks the caller's token again, because it may have expired or lost its rights during the wait.
+    /// </summary>
+    private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
+    {
+        if (!call.TryRenew(out var now))
+        {
+            return EtcdStatus.InvalidToken;
+        }
+
+        var key = TouchedKeys.Row(TableNames.KeyValue, claim.Key.Memory, writes: true);
+        return EtcdRefusals.OfAny(now?.Require(key));
+    }
+
+    private async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> EnterAsync(EtcdCall call, ByteString name, long lease, ByteString value)
+    {
+        var key = ByteString.CopyFrom([.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(lease.ToString("x", CultureInfo.InvariantCulture))]);
+        var request = IfHeld(key, 0, Put(key, lease, value));
+        request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
+        var (answer, refusal) = await TransactAsync(call, request);
+        if (answer is null)
+        {
+            return (null, refusal);
+        }
+
+        if (answer.Succeeded)
+        {
+            return (new Claim(key, lease, answer.Header.Revision, answer.Header), null);
+        }
+
+        // This lease already has a claim. A client that retries keeps its position.
+        var row = answer.Responses[0].ResponseRange.Kvs[0];
+        if (row.Value != value)
+        {
+            (answer, refusal) = await TransactAsync(call, IfHeld(key, row.CreateRevision, Put(key, lease, value)));
+            if (answer is not { Succeeded: true })
+            {
+                return (null, refusal ?? EtcdStatus.ClaimLost);
+            }
+        }
+
+        return (new Claim(key, lease, row.CreateRevision, answer.Header), null);
+    }
+
+    /// <summary>Waits until no claim is older.</summary>
+    private async ValueTask<EtcdStatus?> WaitAsync(EtcdCall call, Claim claim, bool renews)
+    {
+        var length = claim.Key.Span.LastIndexOf((byte)'/') + 1;
+        _ = await api.Session.WaitForAsync(claim.Header.Revision, call.Aborted);
+        call.Aborted.ThrowIfCancellationRequested();
+        using var place = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..length]), claim.Key, claim.Created);
+        while (true)
+        {
+            var (before, isThere, revision) = await place.LookAsync(call.Aborted);
+            if (!isThere)
+            {
+                return EtcdStatus.ClaimLost;
+            }
+
+            if (before is null)
+            {
+                claim.Header.Revision = revision;
+                return null;
+            }
+
+            using var gone = new ChangeWaiter(
+                api.Feeds,
+                new WatchCreateRequest { Key = before, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
+                revision + 1);
+            var next = gone.NextAsync(call.Aborted).AsTask();
+            while (renews && await Task.WhenAny(next, Task.Delay(_renewal, api.Time, call.Aborted)) != next)
+            {
+                await leases.RenewAsync(call, new LeaseKeepAliveRequest { ID = claim.Lease });
+            }
+
+            await next;
+            if (api.Feeds.IsStopping)
+            {
+                return EtcdStatus.Stopped;
+            }
+        }
+    }
+
+    private async ValueTask LeaveAsync(EtcdCall call, Claim? claim, long ownLease)
+    {
+        if (claim is not null)
+        {
+            var delete = IfHeld(claim.Key, claim.Created,
+                new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = claim.Key } });
+            await call.StepAsync(
+                step => transactions.TransactAsync(step.Asking(TransactionService.Method, delete), delete),
+                outlivesClient: true);
+        }
+
+        if (ownLease != 0)
+        {
+            var revoke = new LeaseRevokeRequest { ID = ownLease };
+            await call.StepAsync(
+                step => leases.RevokeAsync(step.Asking(LeaseService.Revoke, revoke), revoke), outlivesClient: true);
+        }
+    }
+}
+
+/// <summary>A contender's row for the name of a lock or an election.</summary>
+/// <param name="Key">The row's key.</param>
+/// <param name="Lease">The lease that the row is attached to.</param>
+/// <param name="Created">The revision that created the row, which orders the claims.</param>
+/// <param name="Header">The header of the response.</param>
+internal sealed record Claim(ByteString Key, long Lease, long Created, ResponseHeader Header);

@@ -1,0 +1,196 @@
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Features.Etcd.Watches;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd.Elections;
+
+/// <summary>
+/// etcd's <c>Election</c> service, which is compatible with <c>etcdctl elect</c>. It elects a leader among clients, and
+/// has nothing to do with Raft's elections.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="claims">The claims to an election's name: the oldest leads.</param>
+/// <param name="rows">Reads the leader's row.</param>
+internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, RangeService rows)
+{
+    /// <summary>Waits to be elected.</summary>
+    public async ValueTask<Reply> CampaignAsync(EtcdCall call, CampaignRequest request)
+    {
+        var (claim, refusal) = await claims.HoldAsync(call, request.Name, request.Lease, request.Value);
+        return claim is null ? refusal! : Reply.Of(new CampaignResponse
+        {
+            Header = claim.Header,
+            Leader = new LeaderKey { Name = request.Name, Key = claim.Key, Rev = claim.Created, Lease = claim.Lease },
+        });
+    }
+
+    /// <summary>Sets a new value for the leader.</summary>
+    public async ValueTask<Reply> ProclaimAsync(EtcdCall call, ProclaimRequest request)
+    {
+        if (request.Leader is not { } leader)
+        {
+            return EtcdStatus.LeaderMissing;
+        }
+
+        var (answer, refusal) = await claims.TransactAsync(call, Claims.IfHeld(leader.Key, leader.Rev, Claims.Put(leader.Key, leader.Lease, request.Value)));
+        return answer is null ? refusal!
+            : answer.Succeeded ? Reply.Of(new ProclaimResponse { Header = answer.Header })
+            : EtcdStatus.NotElected;
+    }
+
+    /// <summary>Removes the leader's claim, so that the next candidate leads.</summary>
+    public async ValueTask<Reply> ResignAsync(EtcdCall call, ResignRequest request)
+    {
+        if (request.Leader is not { } leader)
+        {
+            return EtcdStatus.LeaderMissing;
+        }
+
+        var (answer, refusal) = await claims.TransactAsync(
+            call, Claims.IfHeld(leader.Key, leader.Rev, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } }));
+        return answer is null ? refusal! : Reply.Of(new ResignResponse { Header = answer.Header });
+    }
+
+    /// <summary>Returns the current leader.</summary>
+    public async ValueTask<Reply> LeaderAsync(EtcdCall call, LeaderRequest request)
+    {
+        var (answer, refusal) = await FindAsync(call, request);
+        return answer is null ? refusal! : answer.Kv is null ? EtcdStatus.NobodyElected : Reply.Of(answer);
+    }
+
+    /// <summary>Streams each new leader, and each new value of it, until the client leaves.</summary>
+    public async ValueTask<EtcdStatus> ObserveAsync(EtcdCall call, IEtcdStream stream)
+    {
+        var (request, fault) = await stream.ReadAsync(LeaderRequest.Parser, call.Aborted);
+        if (request is null)
+        {
+            return fault ?? EtcdStatus.NoMessage;
+        }
+
+        var budget = call.NewBudget();
+        await using var clock = stream.AbortWhenStalled(api.Time);
+        try
+        {
+            while (!api.Feeds.IsStopping)
+            {
+                var (key, revision, refusal) = await TellLeaderAsync(call, stream, request, budget);
+                refusal ??= key is null ? null : await FollowAsync(call, stream, key, revision, budget);
+                if (refusal is not null)
+                {
+                    return refusal;
+                }
+
+                budget.Release();
+            }
+
+            return EtcdStatus.Stopped;
+        }
+        finally
+        {
+            budget.Release();
+        }
+    }
+
+    /// <summary>
+    /// Sends the current leader, or waits until there is one. It returns only the key, because a value may be long.
+    /// </summary>
+    /// <returns>
+    /// The leader's key, or null if the caller must search again; or the status that ends the stream.
+    /// </returns>
+    private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> TellLeaderAsync(
+        EtcdCall call, IEtcdStream stream, LeaderRequest request, ResponseMeter budget)
+    {
+        var (found, refusal) = await FindAsync(call, request);
+        if (found is null)
+        {
+            return (null, 0, refusal);
+        }
+
+        var (row, revision) = (found.Kv, found.Header.Revision);
+        if (row is not null)
+        {
+            refusal = budget.Spend(ResponseMeter.SizeOf(row)) ?? await TellAsync(call, stream, row, revision);
+            return (ByteString.CopyFrom(row.Key.Span), revision, refusal);
+        }
+
+        using var first = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
+        while (row is null && await first.NextAsync(call.Aborted) is { Count: > 0 } events)
+        {
+            row = events.Find(static one => one.Type == Event.Types.EventType.Put)?.Kv;
+        }
+
+        return row is null
+            ? default
+            : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await TellAsync(call, stream, row, row.ModRevision));
+    }
+
+    /// <summary>
+    /// Sends the leader's row to an observer, unless the observer's token was revoked or may no longer read it.
+    /// </summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
+    private async ValueTask<EtcdStatus?> TellAsync(EtcdCall call, IEtcdStream stream, KeyValue row, long revision)
+    {
+        if (!call.TryRenew(out var now))
+        {
+            return EtcdStatus.InvalidToken;
+        }
+
+        call.Caller = now;
+        if (call.RefuseRead(KeyRanges.Of(row.Key, ByteString.Empty)) is { } denied)
+        {
+            return denied;
+        }
+
+        await stream.WriteAsync(new LeaderResponse { Header = headers.At(revision), Kv = row });
+        return null;
+    }
+
+    /// <summary>Sends a leader's new values until its claim is deleted.</summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
+    private async ValueTask<EtcdStatus?> FollowAsync(
+        EtcdCall call, IEtcdStream stream, ByteString key, long revision, ResponseMeter budget)
+    {
+        using var changes = new ChangeWaiter(api.Feeds, new WatchCreateRequest { Key = key }, revision + 1, budget);
+        while (await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
+        {
+            foreach (var change in events)
+            {
+                if (change.Type == Event.Types.EventType.Delete)
+                {
+                    return null;
+                }
+
+                if (await TellAsync(call, stream, change.Kv, change.Kv.ModRevision) is { } refusal)
+                {
+                    return refusal;
+                }
+            }
+
+            // The next wait releases their memory budget, so drop the events now.
+            events.Clear();
+        }
+
+        return null;
+    }
+
+    /// <summary>Finds the oldest claim; a response without a row when there is none.</summary>
+    private async ValueTask<(LeaderResponse? Answer, EtcdStatus? Refusal)> FindAsync(EtcdCall call, LeaderRequest request)
+    {
+        var keys = Claims.KeysOf(request.Name);
+        var reply = await call.StepAsync(step => rows.RangeAsync(step, new RangeRequest
+        {
+            Key = keys.Key,
+            RangeEnd = keys.RangeEnd,
+            Limit = 1,
+            SortTarget = RangeRequest.Types.SortTarget.Create,
+            SortOrder = RangeRequest.Types.SortOrder.Ascend,
+        }));
+        return reply.Message is RangeResponse range
+            ? (new LeaderResponse { Header = range.Header, Kv = range.Kvs.Count > 0 ? range.Kvs[0] : null }, null)
+            : (null, reply.Status);
+    }
+}

@@ -1,0 +1,29 @@
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd.Elections;
+
+/// <summary>
+/// etcd's <c>Lock</c> service, which is compatible with <c>etcdctl lock</c>. Its locks are separate from those of the
+/// HTTP API.
+/// </summary>
+/// <param name="claims">The claims to a lock's name: the oldest holds it.</param>
+/// <param name="rows">Removes a claim.</param>
+internal sealed class LockService(Claims claims, KeyValueService rows)
+{
+    /// <summary>Waits for a lock.</summary>
+    public async ValueTask<Reply> LockAsync(EtcdCall call, LockRequest request)
+    {
+        var (claim, refusal) = await claims.HoldAsync(call, request.Name, request.Lease, Google.Protobuf.ByteString.Empty);
+        return claim is null ? refusal! : Reply.Of(new LockResponse { Header = claim.Header, Key = claim.Key });
+    }
+
+    /// <summary>Releases a lock.</summary>
+    public async ValueTask<Reply> UnlockAsync(EtcdCall call, UnlockRequest request)
+    {
+        var delete = new DeleteRangeRequest { Key = request.Key };
+        var reply = await rows.DeleteRangeAsync(call.Asking(KeyValueService.Delete, delete), delete);
+        return reply.Message is DeleteRangeResponse done ? Reply.Of(new UnlockResponse { Header = done.Header }) : reply;
+    }
+}

@@ -1,0 +1,163 @@
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// One request of an etcd client, whether it came by gRPC or by the JSON gateway. It adapts the request to the
+/// protocol-neutral <c>Api</c> layer, which reports its result here and may forward the request to the leader.
+/// </summary>
+/// <param name="http">The underlying HTTP request.</param>
+/// <param name="deadline">How long it may take.</param>
+/// <param name="aborted">Cancelled when the client is gone.</param>
+internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationToken aborted) : RequestContext
+{
+    private static readonly CallerOptions _direct = new();
+    private static readonly CallerOptions _forwarded = new() { IsForwarded = true };
+
+    private ResponseMeter? _budget;
+
+    /// <summary>The underlying HTTP request.</summary>
+    public Http.Call Http => http;
+
+    /// <inheritdoc/>
+    public override NodeServices Node => http.Api;
+
+    /// <inheritdoc/>
+    public override CallerOptions Options => IsForwarded ? _forwarded : _direct;
+
+    /// <inheritdoc/>
+    public override CancellationToken Aborted => aborted;
+
+    /// <inheritdoc/>
+    public override bool MayChange => Method?.IsRepeatable == false;
+
+    /// <summary>How long it may take.</summary>
+    public Deadline Deadline => deadline;
+
+    /// <summary>
+    /// The client's credentials, kept for forwarding to the leader and for checking them again later.
+    /// </summary>
+    public Credentials Shown { get; init; }
+
+    /// <summary>Whether another node forwarded it. Such a request is not forwarded again.</summary>
+    public bool IsForwarded { get; init; }
+
+    /// <summary>Whether a stream is to end when this node has no leader.</summary>
+    public bool NeedsLeader { get; init; }
+
+    /// <summary>
+    /// Whether it is an internal step of the client's call (<see cref="StepAsync"/>), whose response is not sent to the
+    /// client.
+    /// </summary>
+    public bool IsStep { get; private init; }
+
+    /// <summary>The method to call on the leader, if the request must be forwarded.</summary>
+    public LeaderMethod? Method { get; private set; }
+
+    /// <summary>The message to send to the leader.</summary>
+    public IMessage? Request { get; private set; }
+
+    /// <summary>The last result that <c>Api</c> reported.</summary>
+    public Result? Result { get; private set; }
+
+    /// <summary>The leader's status and response, if the request was forwarded.</summary>
+    public EtcdStatus? Relayed { get; private set; }
+
+    /// <summary>Counts the memory of its response, until that is sent.</summary>
+    public ResponseMeter Budget => _budget ??= BudgetOfAnswer();
+
+    /// <summary>Whether its budget holds memory for its response.</summary>
+    public bool HasTakenRoom => _budget?.HasRoom == true;
+
+    /// <inheritdoc/>
+    protected override TimeSpan Wait => deadline.Left;
+
+    /// <summary>Sets the method and the message to use if the request must be forwarded to the leader.</summary>
+    public EtcdCall Asking(LeaderMethod method, IMessage request)
+    {
+        (Method, Request) = (method, request);
+        return this;
+    }
+
+    /// <summary>Runs an internal request on the client's behalf, with its own timeout and budget.</summary>
+    /// <param name="act">Runs the request.</param>
+    /// <param name="outlivesClient">Whether it continues after the client has gone.</param>
+    public async ValueTask<Reply> StepAsync(Func<EtcdCall, ValueTask<Reply>> act, bool outlivesClient = false)
+    {
+        using var own = Deadline.Start(EtcdLimits.LongestWait, Node.Time);
+        var step = new EtcdCall(http, own, outlivesClient ? CancellationToken.None : aborted)
+        {
+            Caller = Caller,
+            Shown = Shown,
+            IsForwarded = IsForwarded,
+            IsStep = true,
+        };
+        try
+        {
+            return await act(step);
+        }
+        finally
+        {
+            step._budget?.Release();
+        }
+    }
+
+    /// <summary>Creates a budget that the caller must release.</summary>
+    public ResponseMeter NewBudget() =>
+        new(http.Api.Budgets.Responses.Open(BudgetOwner), isJson: !GrpcStream.Is(http.Request));
+
+    /// <summary>Looks up the caller's current rights; false if its token was revoked.</summary>
+    public bool TryRenew(out Caller? caller)
+    {
+        caller = Caller is null ? null : Node.Authenticator!.Find(Shown);
+        return Caller is null || caller is not null;
+    }
+
+    /// <summary>Why the caller may not read these keys; null when it may.</summary>
+    public EtcdStatus? RefuseRead(KeyRange keys) =>
+        EtcdRefusals.OfAny(RequestAccess.OfRead(this, TableNames.KeyValue, keys));
+
+    /// <summary>Why the caller may not make a request that names no keys; null when it may.</summary>
+    public EtcdStatus? Refuse(Right right) => EtcdRefusals.OfAny(RequestAccess.OfRole(this, right));
+
+    /// <inheritdoc/>
+    public override ValueTask AnswerAsync(Result result)
+    {
+        Result = result;
+        return default;
+    }
+
+    /// <inheritdoc/>
+    public override async ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline)
+    {
+        (var end, Relayed) = await LeaderCalls.SendAsync(this, to, deadline);
+        return end;
+    }
+
+    /// <inheritdoc/>
+    public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
+        throw new InvariantException("etcd's requests have no idempotency keys");
+
+    private ResponseMeter BudgetOfAnswer()
+    {
+        var budget = NewBudget();
+        if (!IsStep)
+        {
+            http.Response.OnCompleted(
+                static held =>
+                {
+                    ((ResponseMeter)held).Release();
+                    return Task.CompletedTask;
+                },
+                budget);
+        }
+
+        return budget;
+    }
+}

@@ -1,0 +1,40 @@
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Operations.Metrics;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>etcd's API. It has no routes: <see cref="EtcdProtocol"/> gets the requests that match none.</summary>
+internal sealed class EtcdFeature : IFeature
+{
+    /// <inheritdoc/>
+    public IReadOnlyList<SeriesDefinition> Series => EtcdCallSeries.All;
+
+    /// <inheritdoc/>
+    public void Register(HttpServices node, ILoggerFactory logging)
+    {
+        var metrics = node.Diagnosis.Metrics;
+        var sheet = metrics.Define(Series);
+        var meters = new EtcdMeters(sheet);
+        metrics.Add(sheet, meters);
+        node.Add(meters);
+        node.Etcd = new EtcdProtocol(meters);
+        if (node.Options.EtcdMetrics)
+        {
+            AddMetricsWithEtcdNames(node, meters);
+        }
+    }
+
+    private static void AddMetricsWithEtcdNames(HttpServices node, EtcdMeters meters)
+    {
+        var metrics = node.Diagnosis.Metrics;
+        var sheet = metrics.Define(EtcdSeries.All);
+        var collector = new EtcdSeriesCollector(
+            node.Options, node.Consensus, node.Store, node.Space, metrics, meters, node.Time)
+        {
+            IdOf = static member => FormattableString.Invariant($"{EtcdHeaders.IdOf(member):x}"),
+        };
+        metrics.Add(sheet, collector);
+        meters.Also = new EtcdSeriesMeters(sheet, collector.IdOf);
+        metrics.Observer = meters.Also;
+    }
+}

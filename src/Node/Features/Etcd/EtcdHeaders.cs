@@ -1,0 +1,31 @@
+using System.IO.Hashing;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Features.Etcd.Messages;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// Creates the header of each etcd response, with the cluster's id, this member's id, the revision and the Raft term.
+/// </summary>
+/// <param name="node">This node's name.</param>
+/// <param name="history">Provides the cluster's id.</param>
+/// <param name="consensus">Provides the term.</param>
+internal sealed class EtcdHeaders(string node, History history, IClusterStatus consensus)
+{
+    private readonly ulong _member = IdOf(node);
+
+    /// <summary>A member's numeric id in etcd's API, which is a hash of its name.</summary>
+    public static ulong IdOf(string node) => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node)) is var id and > 0 ? id : 1;
+
+    /// <summary>The header of a response.</summary>
+    /// <param name="revision">The revision that the request read or wrote.</param>
+    public ResponseHeader At(long revision) => new()
+    {
+        ClusterId = history.ClusterId,
+        MemberId = _member,
+        Revision = revision,
+        RaftTerm = (ulong)consensus.Leadership.Term,
+    };
+}

@@ -1,0 +1,238 @@
+using System.Collections.Frozen;
+using Google.Protobuf;
+using RaftCluster.Node.Features.Etcd.Access;
+using RaftCluster.Node.Features.Etcd.Elections;
+using RaftCluster.Node.Features.Etcd.Leases;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Features.Etcd.Upkeep;
+using RaftCluster.Node.Features.Etcd.Watches;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// The routing table of etcd's API. It creates the services, and maps the paths of gRPC and of the JSON gateway to
+/// their methods.
+/// </summary>
+internal sealed class EtcdMethods
+{
+    private readonly Dictionary<string, EtcdMethod> _byGrpc = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, EtcdMethod> _byJson = new(StringComparer.Ordinal);
+    private readonly int _longestRequest;
+
+    /// <param name="api">The node's services.</param>
+    public EtcdMethods(Http.HttpServices api)
+    {
+        var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
+        var proposals = new EtcdProposals(api);
+        _longestRequest = api.Options.EtcdMaxRequest;
+        var reads = new EtcdReads(api, proposals);
+        var (ranges, transactions) =
+            (new RangeService(headers, reads), new TransactionService(api, headers, proposals, reads));
+        var rows = new KeyValueService(api, headers, proposals, reads, transactions);
+        AddRows(ranges, rows, transactions);
+        Add("Watch/Watch", "watch", new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync()));
+        var leases = new LeaseService(api, headers, proposals, reads);
+        AddLeases(leases);
+        var claims = new Claims(api, transactions, leases);
+        AddLocks(new LockService(claims, rows));
+        AddElections(new ElectionService(api, headers, claims, ranges));
+        AddMaintenance(new MaintenanceService(api, headers, proposals), new SnapshotService(api, headers));
+        AddCluster(new ClusterService(api, headers, reads));
+        AddMigration(new MigrationService(proposals));
+        AddHealth(new HealthService(api));
+        var access = new AccessRows(api, proposals, reads);
+        AddUsers(new AuthService(api, headers, reads), new UserService(api, headers, access));
+        AddRoles(new RoleService(headers, access));
+        Record();
+        (Grpc, Json) = (_byGrpc.ToFrozenDictionary(StringComparer.Ordinal), _byJson.ToFrozenDictionary(StringComparer.Ordinal));
+    }
+
+    /// <summary>The methods by gRPC path, <c>/package.Service/Method</c>.</summary>
+    public FrozenDictionary<string, EtcdMethod> Grpc { get; }
+
+    /// <summary>The methods by gateway path, without the prefix <c>/v3/</c>.</summary>
+    public FrozenDictionary<string, EtcdMethod> Json { get; }
+
+    private void AddRows(RangeService ranges, KeyValueService rows, TransactionService transactions)
+    {
+        Add("KV/Range", "kv/range", RangeRequest.Parser, ranges.RangeAsync);
+        Add("KV/RangeStream", null, new StreamMethod(ranges.StreamAsync));
+        AddWrite(new("KV/Put", PutResponse.Parser), "kv/put", PutRequest.Parser, rows.PutAsync);
+        AddWrite(KeyValueService.Delete, "kv/deleterange", DeleteRangeRequest.Parser, rows.DeleteRangeAsync);
+        AddWrite(TransactionService.Method, "kv/txn", TxnRequest.Parser, transactions.TransactAsync);
+        AddWrite(
+            new("KV/Compact", CompactionResponse.Parser), "kv/compaction", CompactionRequest.Parser, rows.CompactAsync);
+    }
+
+    private void AddLeases(LeaseService service)
+    {
+        AddWrite(LeaseService.Grant, "lease/grant", LeaseGrantRequest.Parser, service.GrantAsync);
+        AddWrite(LeaseService.Revoke, "lease/revoke", LeaseRevokeRequest.Parser, service.RevokeAsync);
+        Add("Lease/LeaseKeepAlive", "lease/keepalive", new StreamMethod(service.KeepAliveAsync));
+        Add("Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveRequest.Parser, service.LookAsync);
+        Add("Lease/LeaseLeases", "lease/leases", LeaseLeasesRequest.Parser, service.ListAsync);
+        foreach (var method in (string[])["revoke", "timetolive", "leases"])
+        {
+            _byJson.Add($"kv/lease/{method}", _byJson[$"lease/{method}"]);
+        }
+    }
+
+    private void AddLocks(LockService service)
+    {
+        Add("v3lockpb.Lock/Lock", "lock/lock",
+            new UnaryMethod<LockRequest>(LockRequest.Parser, service.LockAsync) { Waits = true });
+        Add("v3lockpb.Lock/Unlock", "lock/unlock", new UnaryMethod<UnlockRequest>(UnlockRequest.Parser, service.UnlockAsync));
+    }
+
+    private void AddElections(ElectionService service)
+    {
+        Add("v3electionpb.Election/Campaign", "election/campaign",
+            new UnaryMethod<CampaignRequest>(CampaignRequest.Parser, service.CampaignAsync) { Waits = true });
+        Add("v3electionpb.Election/Proclaim", "election/proclaim", new UnaryMethod<ProclaimRequest>(ProclaimRequest.Parser, service.ProclaimAsync));
+        Add("v3electionpb.Election/Leader", "election/leader", new UnaryMethod<LeaderRequest>(LeaderRequest.Parser, service.LeaderAsync));
+        Add("v3electionpb.Election/Observe", "election/observe", new StreamMethod(service.ObserveAsync));
+        Add("v3electionpb.Election/Resign", "election/resign", new UnaryMethod<ResignRequest>(ResignRequest.Parser, service.ResignAsync));
+    }
+
+    private void AddMaintenance(MaintenanceService service, SnapshotService snapshots)
+    {
+        AddForLeader(
+            "Maintenance/Alarm", "maintenance/alarm", AlarmRequest.Parser, AlarmResponse.Parser, service.AlarmAsync);
+        Add("Maintenance/Status", "maintenance/status", StatusRequest.Parser, service.StatusAsync);
+        Add("Maintenance/Defragment", "maintenance/defragment", DefragmentRequest.Parser, service.DefragmentAsync);
+        Add("Maintenance/Hash", "maintenance/hash", HashRequest.Parser, service.HashAsync);
+        Add("Maintenance/HashKV", "maintenance/hashkv", HashKVRequest.Parser, service.HashRowsAsync);
+        Add("Maintenance/Snapshot", "maintenance/snapshot", new StreamMethod(snapshots.SaveAsync));
+        Add("Maintenance/MoveLeader", "maintenance/transfer-leadership", MoveLeaderRequest.Parser, service.MoveLeaderAsync);
+    }
+
+    /// <summary>
+    /// Adds the import without the limit on request size, because a row that just met the limit in etcd is a few bytes
+    /// longer here.
+    /// </summary>
+    private void AddMigration(MigrationService service) => Add("Migration/Import", null, new UnaryMethod<ImportRequest>(
+        ImportRequest.Parser,
+        (call, request) =>
+            service.ImportAsync(call.Asking(new("Migration/Import", ImportResponse.Parser), request), request)));
+
+    private void AddHealth(HealthService service)
+    {
+        Add("grpc.health.v1.Health/Check", null, HealthCheckRequest.Parser, service.CheckAsync);
+        Add("grpc.health.v1.Health/Watch", null, new StreamMethod(service.WatchAsync));
+    }
+
+    private void AddCluster(ClusterService service)
+    {
+        Add("Cluster/MemberList", "cluster/member/list", MemberListRequest.Parser, service.ListAsync);
+        AddForLeader("Cluster/MemberAdd", "cluster/member/add", MemberAddRequest.Parser, MemberAddResponse.Parser,
+            service.AddAsync);
+        AddForLeader("Cluster/MemberRemove", "cluster/member/remove", MemberRemoveRequest.Parser, MemberRemoveResponse.Parser, service.RemoveAsync);
+        AddForLeader("Cluster/MemberUpdate", "cluster/member/update", MemberUpdateRequest.Parser, MemberUpdateResponse.Parser, service.UpdateAsync);
+        AddForLeader("Cluster/MemberPromote", "cluster/member/promote", MemberPromoteRequest.Parser, MemberPromoteResponse.Parser, service.PromoteAsync);
+    }
+
+    private void AddUsers(AuthService service, UserService users)
+    {
+        Add("Auth/Authenticate", "auth/authenticate", AuthenticateRequest.Parser, service.AuthenticateAsync);
+        Add("Auth/AuthStatus", "auth/status", AuthStatusRequest.Parser, service.StatusAsync);
+        Add("Auth/AuthEnable", "auth/enable", AuthEnableRequest.Parser, users.EnableAsync);
+        Add("Auth/AuthDisable", "auth/disable", AuthDisableRequest.Parser, users.DisableAsync);
+        Add("Auth/UserGet", "auth/user/get", AuthUserGetRequest.Parser, users.GetAsync);
+        Add("Auth/UserList", "auth/user/list", AuthUserListRequest.Parser, users.ListAsync);
+        AddWrite(new("Auth/UserAdd", AuthUserAddResponse.Parser), "auth/user/add", AuthUserAddRequest.Parser,
+            users.AddAsync);
+        AddWrite(
+            new("Auth/UserDelete", AuthUserDeleteResponse.Parser), "auth/user/delete", AuthUserDeleteRequest.Parser,
+            users.DeleteAsync);
+        AddWrite(
+            new("Auth/UserChangePassword", AuthUserChangePasswordResponse.Parser), "auth/user/changepw",
+            AuthUserChangePasswordRequest.Parser, users.ChangePasswordAsync);
+        AddWrite(
+            new("Auth/UserGrantRole", AuthUserGrantRoleResponse.Parser), "auth/user/grant",
+            AuthUserGrantRoleRequest.Parser, users.GrantAsync);
+        AddWrite(
+            new("Auth/UserRevokeRole", AuthUserRevokeRoleResponse.Parser), "auth/user/revoke",
+            AuthUserRevokeRoleRequest.Parser, users.RevokeAsync);
+    }
+
+    private void AddRoles(RoleService roles)
+    {
+        Add("Auth/RoleGet", "auth/role/get", AuthRoleGetRequest.Parser, roles.GetAsync);
+        Add("Auth/RoleList", "auth/role/list", AuthRoleListRequest.Parser, roles.ListAsync);
+        AddWrite(new("Auth/RoleAdd", AuthRoleAddResponse.Parser), "auth/role/add", AuthRoleAddRequest.Parser,
+            roles.AddAsync);
+        AddWrite(
+            new("Auth/RoleDelete", AuthRoleDeleteResponse.Parser), "auth/role/delete", AuthRoleDeleteRequest.Parser,
+            roles.DeleteAsync);
+        AddWrite(
+            new("Auth/RoleGrantPermission", AuthRoleGrantPermissionResponse.Parser), "auth/role/grant",
+            AuthRoleGrantPermissionRequest.Parser, roles.GrantAsync);
+        AddWrite(
+            new("Auth/RoleRevokePermission", AuthRoleRevokePermissionResponse.Parser), "auth/role/revoke",
+            AuthRoleRevokePermissionRequest.Parser, roles.RevokeAsync);
+    }
+
+    /// <summary>Assigns audit actions to the administrative methods, so that the audit log records them.</summary>
+    private void Record()
+    {
+        foreach (var (method, action) in ((string, string)[])
+        [
+            ("KV/Compact", "compact"),
+            ("Cluster/MemberAdd", "member.add"),
+            ("Cluster/MemberRemove", "member.remove"),
+            ("Cluster/MemberUpdate", "member.change"),
+            ("Cluster/MemberPromote", "member.change"),
+            ("Maintenance/MoveLeader", "leader.transfer"),
+            ("Maintenance/Snapshot", "backup"),
+            ("Auth/UserAdd", "token.create"),
+            ("Auth/UserChangePassword", "token.create"),
+            ("Auth/UserGrantRole", "token.create"),
+            ("Auth/UserRevokeRole", "token.create"),
+            ("Auth/UserDelete", "token.revoke"),
+            ("Auth/RoleAdd", "role.change"),
+            ("Auth/RoleGrantPermission", "role.change"),
+            ("Auth/RoleRevokePermission", "role.change"),
+            ("Auth/RoleDelete", "role.delete"),
+        ])
+        {
+            _byGrpc[$"/etcdserverpb.{method}"].Action = action;
+        }
+    }
+
+    private void Add<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
+        where T : class, IMessage<T> =>
+        Add(grpc, json, new UnaryMethod<T>(parser, answer));
+
+    /// <summary>
+    /// Adds a write method, which proposes from any node. Where a proposal is not enough, the call itself is forwarded
+    /// to the leader.
+    /// </summary>
+    private void AddWrite<T>(
+        LeaderMethod method, string json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer)
+        where T : class, IMessage<T> =>
+        Add(method.Name, json, parser, (call, request) => request.CalculateSize() > _longestRequest
+            ? new(EtcdStatus.RequestTooLarge)
+            : answer(call.Asking(method, request), request));
+
+    /// <summary>Adds a method that only the leader handles.</summary>
+    private void AddForLeader<T, TAnswer>(
+        string grpc, string json, MessageParser<T> parser, MessageParser<TAnswer> answers, Func<EtcdCall, T, ValueTask<Reply>> answer)
+        where T : class, IMessage<T>
+        where TAnswer : class, IMessage<TAnswer> =>
+        AddWrite(new(grpc, answers), json, parser,
+            (call, request) => LeaderCalls.AnswerAsync(call, () => answer(call, request)));
+
+    private void Add(string grpc, string? json, EtcdMethod method)
+    {
+        (method.Name, method.Number) = (grpc[(grpc.LastIndexOf('.') + 1)..], _byGrpc.Count + 1);
+        method.Needs = EtcdPermissions.Of(method.Name);
+        method.ShowsUse = EtcdUse.IsShownBy(method.Name);
+        _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);
+        if (json is not null)
+        {
+            _byJson.Add(json, method);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Operations.Retention;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// Proposes the transactions of etcd's clients to the log, and translates failures into etcd's statuses.
+/// </summary>
+/// <param name="api">The node's services.</param>
+internal sealed class EtcdProposals(NodeServices api)
+{
+    /// <summary>
+    /// The call that is forwarded to make the leader reach revision 1. Any token may call it, and a leader that
+    /// responds is at revision 1 or later.
+    /// </summary>
+    private static readonly LeaderMethod _members = new(
+        "Cluster/MemberList", MemberListResponse.Parser, IsRepeatable: true);
+
+    private Func<RequestContext, Proposal?, Result?, (Outcome?, EtcdStatus?)>? _conclude;
+
+    /// <summary>
+    /// Raises a new cluster to revision 1 when a client first needs its revision. etcd starts at 1: to its clients 0
+    /// means no revision, and they would miss the first changes.
+    /// </summary>
+    /// <returns>Why the cluster stays at 0; null on success.</returns>
+    public async ValueTask<EtcdStatus?> BeginAsync(EtcdCall call)
+    {
+        if (api.Store.Applied.Revision > 0)
+        {
+            return null;
+        }
+
+        var reply = await call.StepAsync(RaiseAsync);
+        return reply.Status == EtcdStatus.Ok ? null : reply.Status;
+    }
+
+    /// <summary>Proposes a transaction and waits for its outcome.</summary>
+    /// <param name="transaction">The transaction as <see cref="EntryCodec"/> encodes it.</param>
+    /// <param name="call">The request.</param>
+    /// <param name="removesMany">
+    /// Whether it removes ranges, which the leader checks against the free space on its disk.
+    /// </param>
+    /// <returns>
+    /// The outcome; or the status to end the call with, which includes the leader's response if the call was forwarded.
+    /// </returns>
+    public ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeAsync(
+        ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany = false) =>
+        ProposalPath.RunAsync(call, transaction, removesMany, call.Deadline, _conclude ??= Conclude);
+
+    /// <summary>
+    /// Like <see cref="ProposeAsync"/>, but also works with a leader of version 0.1.0, which accepts no forwarded etcd
+    /// calls.
+    /// </summary>
+    public async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeToAnyLeaderAsync(
+        ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany)
+    {
+        var result = await ProposeAsync(transaction, call, removesMany);
+        return removesMany && result.Refusal == EtcdStatus.NotCapable ? await ProposeAsync(transaction, call) : result;
+    }
+
+    /// <summary>
+    /// Returns the status of a write that this node did not complete itself, and records the revision of the leader's
+    /// response in the session.
+    /// </summary>
+    public EtcdStatus StatusOf(EtcdCall call, Result? result)
+    {
+        var status = EtcdRefusals.Of(call, result);
+        var header = status.Answer switch
+        {
+            PutResponse put => put.Header,
+            DeleteRangeResponse delete => delete.Header,
+            TxnResponse transaction => transaction.Header,
+            LeaseRevokeResponse revoke => revoke.Header,
+            _ => null,
+        };
+        api.Session.Acknowledge(header?.Revision ?? 0);
+        return status;
+    }
+
+    private (Outcome?, EtcdStatus?) Conclude(RequestContext request, Proposal? proposal, Result? result)
+    {
+        if (proposal is not Proposal.Done done)
+        {
+            return (null, proposal is null
+                ? StatusOf((EtcdCall)request, result)
+                : EtcdRefusals.OfAny(Refusals.OfProposal(proposal, isRepeatable: false)));
+        }
+
+        api.Session.Acknowledge(done.Outcome.Revision);
+        return EtcdRefusals.Of(done.Outcome) is { } refusal ? (null, refusal) : (done.Outcome, null);
+    }
+
+    private async ValueTask<Reply> RaiseAsync(EtcdCall call)
+    {
+        _ = call.Asking(_members, new MemberListRequest { Linearizable = true });
+        var (outcome, refusal) = await ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)), call);
+        if (refusal == EtcdStatus.NotCapable)
+        {
+            (outcome, refusal) = await GrantAndEndAsync(call);
+        }
+
+        if (refusal is { Answer: null })
+        {
+            return refusal;
+        }
+
+        return await api.Session.WaitForAsync(outcome?.Revision ?? 1, call.Deadline.Token)
+            ? EtcdStatus.Ok
+            : EtcdStatus.TimedOut;
+    }
+
+    /// <summary>
+    /// Creates revisions in a way that members of an earlier version support: it grants a lease and ends it at once,
+    /// which leaves nothing behind.
+    /// </summary>
+    private async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> GrantAndEndAsync(EtcdCall call)
+    {
+        var granted = await ProposeAsync(
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(EtcdLimits.ShortestLease * 1000, Owner: null))), call);
+        return granted.Outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] }
+            ? await ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))), call)
+            : granted;
+    }
+}

@@ -1,0 +1,43 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Access;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// Serves etcd's API on the node's HTTP port. Its services are created on the first call, so they do not slow down
+/// startup.
+/// </summary>
+internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
+{
+    private EtcdServer? _server;
+
+    /// <inheritdoc/>
+    public bool Takes(HttpRequest request, string path) => EtcdServer.Is(request, path);
+
+    /// <inheritdoc/>
+    public ValueTask AnswerAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).AnswerAsync(call, path);
+
+    /// <inheritdoc/>
+    public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
+        EtcdAccess.ShownBy(request, security);
+
+    /// <inheritdoc/>
+    public void RecordCall(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent) =>
+        meters.End(method, code, took, traceParent);
+
+    /// <inheritdoc/>
+    public bool TryRefuse(HttpContext http, Problem problem)
+    {
+        var isGrpc = GrpcStream.Is(http.Request);
+        if (isGrpc)
+        {
+            GrpcStream.Refuse(http, problem);
+        }
+
+        return isGrpc;
+    }
+}

@@ -1,0 +1,57 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// Delays the reads of etcd's clients until this node is as up to date as they require, and provides views of the rows.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="proposals">Raises a new cluster to revision 1.</param>
+internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
+{
+    /// <summary>Opens a view of this node's current rows.</summary>
+    public IRowReader Read() => api.Session.Read();
+
+    /// <summary>Waits until this node has applied every write that was acknowledged before the request.</summary>
+    /// <returns>The error if that can't be confirmed; null on success.</returns>
+    public async ValueTask<EtcdStatus?> ConfirmAsync(EtcdCall call)
+    {
+        if (await api.Session.ConfirmAsync(call.Deadline) != Passage.Open)
+        {
+            return EtcdStatus.TimedOut;
+        }
+
+        await proposals.BeginAsync(call);
+        return null;
+    }
+
+    /// <summary>Waits until rows may be read.</summary>
+    /// <param name="call">The request.</param>
+    /// <param name="isLocal">Whether the client accepts this node's state as it is (a serializable read).</param>
+    /// <returns>Why they may not; null when they may.</returns>
+    public async ValueTask<EtcdStatus?> PrepareAsync(EtcdCall call, bool isLocal)
+    {
+        if (isLocal)
+        {
+            await api.Session.CatchUpAsync();
+
+            // A local read needs no leader, also on a node that has applied nothing.
+            if (api.Store.Applied.Revision > 0 || api.Consensus.Leadership.Leader is null)
+            {
+                return null;
+            }
+        }
+
+        if (await api.Session.ConfirmAsync(call.Deadline) != Passage.Open)
+        {
+            return isLocal ? null : EtcdStatus.TimedOut;
+        }
+
+        // Other requests may proceed at revision 0, but clients watch from the revision of a read. So a read is
+        // rejected if the revision can't be raised.
+        return await proposals.BeginAsync(call);
+    }
+}

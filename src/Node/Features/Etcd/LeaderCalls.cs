@@ -1,0 +1,97 @@
+using System.Buffers.Binary;
+using System.Net.Sockets;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>Describes an etcd method that a follower can forward to the leader.</summary>
+/// <param name="Name">Its service and its name, such as <c>KV/Put</c>.</param>
+/// <param name="Answers">Parses the leader's response.</param>
+/// <param name="IsRepeatable">Whether it may be retried when its outcome is unknown.</param>
+internal sealed record LeaderMethod(string Name, MessageParser Answers, bool IsRepeatable = false);
+
+/// <summary>
+/// Forwards an etcd call unchanged to the leader, when <c>Api</c> decides so, and returns the leader's response.
+/// </summary>
+internal static class LeaderCalls
+{
+    /// <summary>
+    /// A marker that a handler returns when the leader must handle the call. It is never sent to a client.
+    /// </summary>
+    public static readonly EtcdStatus AskLeader = new(StatusCode.Unavailable, "");
+
+    /// <summary>Handles a call on the leader: locally if this node leads, otherwise by forwarding it.</summary>
+    /// <param name="call">The call, whose method and message for forwarding are set.</param>
+    /// <param name="here">Handles it locally. It returns <see cref="AskLeader"/> if this node no longer leads.</param>
+    public static async ValueTask<Reply> AnswerAsync(EtcdCall call, Func<ValueTask<Reply>> here)
+    {
+        Reply? own = null;
+        await LeaderPath.RunAsync(call, DecideAsync, isRepeatable: !call.MayChange);
+        return own ?? EtcdRefusals.Of(call, call.Result);
+
+        async ValueTask<Result?> DecideAsync(RequestContext request, CancellationToken cancellation)
+        {
+            var reply = await here();
+            own = ReferenceEquals(reply.Status, AskLeader) ? default(Reply?) : reply;
+            return own is null ? null : new Result.AnsweredElsewhere();
+        }
+    }
+
+    /// <summary>Forwards a unary call, as its client would send it.</summary>
+    /// <returns>How the forwarding ended; and the leader's status with its response, if one arrived.</returns>
+    public static async ValueTask<(Forwarded End, EtcdStatus? Status)> SendAsync(
+        EtcdCall call, Member leader, Deadline deadline)
+    {
+        var (method, forwarder) = (call.Method!, call.Http.Api.Forwarder);
+        using var request = forwarder.PostTo(leader, $"/etcdserverpb.{method.Name}", call.Shown);
+        using var body = new ForwardedBody(GrpcFrames.Frame(call.Request.ToByteArray()));
+        request.Content = body;
+        body.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
+        request.Headers.TryAddWithoutValidation("TE", "trailers");
+        request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.ShowTimeout(deadline.LeftForLeader));
+        try
+        {
+            using var answer = await forwarder.SendAsync(request, deadline.Token);
+            var status = await ReadAsync(call, answer, deadline.Token);
+            var isOver = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
+            return status == EtcdStatus.NotLeader || (isOver && method.IsRepeatable)
+                ? (Forwarded.NothingDone, null)
+                : (Forwarded.Answered, status);
+        }
+        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
+        {
+            return (body.Begun ? Forwarded.Unknown : Forwarded.NothingDone, null);
+        }
+    }
+
+    private static async ValueTask<EtcdStatus> ReadAsync(
+        EtcdCall call, HttpResponseMessage answer, CancellationToken limit)
+    {
+        await using var stream = await answer.Content.ReadAsStreamAsync(limit);
+        var prefix = new byte[GrpcFrames.PrefixLength];
+        byte[] message = [];
+        if (answer.Content.Headers.ContentType?.MediaType == GrpcStream.ContentType
+            && await stream.ReadAtLeastAsync(prefix, prefix.Length, throwOnEndOfStream: false, limit) == prefix.Length)
+        {
+            var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
+            if (length > ResponseMeter.Small && call.Budget.Spend(length) is not null)
+            {
+                // The leader has already run the call, so this must not be reported as a rejection.
+                return EtcdStatus.AnswerLost;
+            }
+
+            message = new byte[length];
+            await stream.ReadExactlyAsync(message, limit);
+        }
+
+        await stream.CopyToAsync(Stream.Null, limit);
+        var status = GrpcStream.ReadStatus(answer);
+        return status == EtcdStatus.Ok ? status with { Answer = call.Method!.Answers.ParseFrom(message) } : status;
+    }
+}

@@ -1,0 +1,94 @@
+using Prometheus;
+using RaftCluster.Node.Operations.Metrics;
+using RaftCluster.Node.Platform.Rpc;
+using ICollector = RaftCluster.Node.Operations.Metrics.ICollector;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// Counts and times the calls of etcd's clients, by method and status. The meters are in an array, indexed by the
+/// method's number.
+/// </summary>
+internal sealed class EtcdMeters(Sheet sheet) : ICollector
+{
+    private readonly Meter?[] _meters = new Meter?[EtcdCallSeries.Methods];
+    private int _watches;
+
+    /// <summary>Records the same measurements under etcd's metric names; null without <c>--etcd-metrics</c>.</summary>
+    public EtcdSeriesMeters? Also { get; set; }
+
+    /// <summary>How many watches there are.</summary>
+    public int Watches => Volatile.Read(ref _watches);
+
+    /// <summary>Records that a stream has opened.</summary>
+    public void Begin(RpcMethod method)
+    {
+        if (method.IsStream)
+        {
+            Interlocked.Increment(ref MeterOf(method).Streams);
+            Also?.Begin(method);
+        }
+    }
+
+    /// <summary>Records that a stream has closed.</summary>
+    public void Leave(RpcMethod method)
+    {
+        if (method.IsStream)
+        {
+            Interlocked.Decrement(ref MeterOf(method).Streams);
+        }
+    }
+
+    /// <summary>Records a call that has completed, or whose client has left.</summary>
+    public void End(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent)
+    {
+        var meter = MeterOf(method);
+        meter.Counter(code).Inc();
+        HttpMeters.Observe(meter.Duration, took, traceParent);
+        Also?.End(method, code, took);
+    }
+
+    /// <summary>Changes the number of watches. The count may be negative.</summary>
+    public void AddWatches(int count) => Interlocked.Add(ref _watches, count);
+
+    /// <inheritdoc/>
+    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    {
+        sheet.Set(EtcdCallSeries.Watches, Watches);
+        foreach (var meter in _meters.Skip(1))
+        {
+            if (meter is { Duration: null })
+            {
+                sheet.Set(EtcdCallSeries.Streams, Volatile.Read(ref meter.Streams), meter.Method);
+            }
+        }
+
+        return default;
+    }
+
+    private Meter MeterOf(RpcMethod method) => Volatile.Read(ref _meters[method.Number]) ?? Make(method);
+
+    private Meter Make(RpcMethod method)
+    {
+        var meter = new Meter(sheet, method);
+        return Interlocked.CompareExchange(ref _meters[method.Number], meter, null) ?? meter;
+    }
+
+    private sealed class Meter(Sheet sheet, RpcMethod method)
+    {
+        private readonly ICounter?[] _codes = new ICounter?[17];
+
+        /// <summary>How many streams are open.</summary>
+        public int Streams;
+
+        public string Method => method.Name;
+
+        /// <summary>The latency histogram; null for streams.</summary>
+        public IHistogram? Duration { get; } =
+            method.IsStream ? null : sheet.Histogram(EtcdCallSeries.Duration, method.Name);
+
+        public ICounter Counter(StatusCode code) =>
+            Volatile.Read(ref _codes[(int)code]) ?? (_codes[(int)code] = sheet.Counter(
+                EtcdCallSeries.Requests, method.Name, code == StatusCode.Ok ? "OK" : code.ToString()));
+    }
+}

@@ -1,0 +1,93 @@
+using RaftCluster.Node.Operations.Metrics;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// The series that etcd's published alerts and dashboard use, by etcd's names. <c>--etcd-metrics</c> adds them.
+/// </summary>
+internal static class EtcdSeries
+{
+    private static readonly List<SeriesDefinition> _all = [];
+    private static readonly string[] _call = ["grpc_type", "grpc_service", "grpc_method"];
+
+    // etcd's own bucket bounds, so that its alerts compute the same quantiles.
+    private static readonly double[] _disk = Prometheus.Histogram.ExponentialBuckets(0.001, 2, 14);
+    private static readonly double[] _trips = Prometheus.Histogram.ExponentialBuckets(0.0001, 2, 16);
+    private static readonly double[] _calls = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+
+    public static readonly SeriesDefinition Id = Gauge("etcd_server_id", "1, with the member's id.", "server_id");
+    public static readonly SeriesDefinition Version =
+        Gauge("etcd_server_version", "1, with the version that etcd's clients are told.", "server_version");
+    public static readonly SeriesDefinition HasLeader = Gauge(
+        "etcd_server_has_leader", "1 when this node knows a leader.");
+    public static readonly SeriesDefinition IsLeader = Gauge("etcd_server_is_leader", "1 when this node leads.");
+    public static readonly SeriesDefinition IsLearner = Gauge(
+        "etcd_server_is_learner", "1 when this node has no vote.");
+    public static readonly SeriesDefinition LeaderChanges =
+        Counter("etcd_server_leader_changes_seen_total", "Times that another member came to lead.");
+    public static readonly SeriesDefinition Committed = Gauge(
+        "etcd_server_proposals_committed_total", "The commit index.");
+    public static readonly SeriesDefinition Applied = Gauge(
+        "etcd_server_proposals_applied_total", "The last applied index.");
+    public static readonly SeriesDefinition Pending = Gauge(
+        "etcd_server_proposals_pending", "Proposals that are in no entry yet.");
+    public static readonly SeriesDefinition Failed =
+        Counter("etcd_server_proposals_failed_total",
+            "Proposals that were rejected for overload, or whose outcome is unknown.");
+
+    public static readonly SeriesDefinition Quota =
+        Gauge("etcd_server_quota_backend_bytes", "The size that the store can reach before the disk is low.");
+    public static readonly SeriesDefinition Size = Gauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store.");
+    public static readonly SeriesDefinition SizeInUse =
+        Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The size of the store again: it needs no defragmenting.");
+    public static readonly SeriesDefinition Keys = Gauge("etcd_debugging_mvcc_keys_total", "Rows of kv.");
+    public static readonly SeriesDefinition Watches = Gauge(
+        "etcd_debugging_mvcc_watcher_total", "Watches on this node.");
+    public static readonly SeriesDefinition Syncs =
+        Histogram("etcd_disk_wal_fsync_duration_seconds", "How long a sync of the log took.", _disk);
+    public static readonly SeriesDefinition Commits =
+        Histogram("etcd_disk_backend_commit_duration_seconds", "How long the store took to apply an entry.", _disk);
+
+    public static readonly SeriesDefinition RoundTrips =
+        Histogram(
+            "etcd_network_peer_round_trip_time_seconds", "How long a member took to respond to a heartbeat.", _trips, "To");
+    public static readonly SeriesDefinition PeerFailures =
+        Counter("etcd_network_peer_sent_failures_total",
+            "Heartbeat intervals in which a member gave this leader no response.", "To");
+    public static readonly SeriesDefinition PeerSent = Counter(
+        "etcd_network_peer_sent_bytes_total", "Bytes sent to other nodes.");
+    public static readonly SeriesDefinition PeerReceived =
+        Counter("etcd_network_peer_received_bytes_total", "Bytes received from other nodes.");
+    public static readonly SeriesDefinition ClientSent =
+        Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages sent to gRPC clients.");
+    public static readonly SeriesDefinition ClientReceived =
+        Counter("etcd_network_client_grpc_received_bytes_total", "Bytes of messages received from gRPC clients.");
+
+    public static readonly SeriesDefinition Started = Counter("grpc_server_started_total", "Calls that began.", _call);
+    public static readonly SeriesDefinition Handled = Counter(
+        "grpc_server_handled_total", "Calls that ended.", [.. _call, "grpc_code"]);
+    public static readonly SeriesDefinition Handling =
+        Histogram("grpc_server_handling_seconds", "How long a call with one response took.", _calls, _call);
+
+    public static readonly SeriesDefinition Memory = Gauge(
+        "process_resident_memory_bytes", "The memory that the process holds.");
+
+    /// <summary>All of them.</summary>
+    public static IReadOnlyList<SeriesDefinition> All => _all;
+
+    private static SeriesDefinition Gauge(string name, string help, params string[] labels) =>
+        Add(SeriesKind.Gauge, name, help, [], labels);
+
+    private static SeriesDefinition Counter(string name, string help, params string[] labels) =>
+        Add(SeriesKind.Counter, name, help, [], labels);
+
+    private static SeriesDefinition Histogram(string name, string help, double[] buckets, params string[] labels) =>
+        Add(SeriesKind.Histogram, name, help, buckets, labels);
+
+    private static SeriesDefinition Add(SeriesKind kind, string name, string help, double[] buckets, string[] labels)
+    {
+        var max = labels.Length == 0 ? 1 : EtcdCallSeries.Methods;
+        _all.Add(new SeriesDefinition(kind, name, help, labels, max, buckets));
+        return _all[^1];
+    }
+}

@@ -1,0 +1,84 @@
+using System.Collections.Concurrent;
+using Prometheus;
+using RaftCluster.Node.Operations.Metrics;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd;
+
+/// <summary>
+/// Records those of the <see cref="EtcdSeries"/> that are measured when an event happens, rather than at a scrape.
+/// </summary>
+/// <param name="sheet">The writer for these series.</param>
+/// <param name="idOf">The label of a member.</param>
+internal sealed class EtcdSeriesMeters(Sheet sheet, Func<string, string> idOf) : IConsensusObserver
+{
+    private readonly IHistogram _syncs = sheet.Histogram(EtcdSeries.Syncs);
+    private readonly IHistogram _commits = sheet.Histogram(EtcdSeries.Commits);
+    private readonly ConcurrentDictionary<RpcMethod, Meter> _methods = new();
+
+    /// <summary>The log was synced.</summary>
+    public void Synced(TimeSpan took) => _syncs.Observe(took.TotalSeconds);
+
+    /// <summary>An entry was applied.</summary>
+    public void Applied(TimeSpan took) => _commits.Observe(took.TotalSeconds);
+
+    /// <summary>A member responded to a heartbeat.</summary>
+    public void Answered(string member, TimeSpan took) =>
+        sheet.Histogram(EtcdSeries.RoundTrips, idOf(member)).Observe(took.TotalSeconds);
+
+    /// <summary>A stream began.</summary>
+    public void Begin(RpcMethod method) => MeterOf(method).Started.Inc();
+
+    /// <summary>Records the end of a call. A unary call is counted as started now, too.</summary>
+    public void End(RpcMethod method, StatusCode code, TimeSpan took)
+    {
+        // Number 0 is the placeholder for unknown methods.
+        if (method.Number == 0)
+        {
+            return;
+        }
+
+        var meter = MeterOf(method);
+        meter.Handled(code).Inc();
+        if (meter.Handling is { } handling)
+        {
+            meter.Started.Inc();
+            handling.Observe(took.TotalSeconds);
+        }
+    }
+
+    private static string[] LabelsOf(RpcMethod method)
+    {
+        var parts = method.Name.Split('/');
+        var package = parts[0] switch
+        {
+            "Lock" => "v3lockpb",
+            "Election" => "v3electionpb",
+            "Health" => "grpc.health.v1",
+            _ => "etcdserverpb",
+        };
+        var type = method switch
+        {
+            { IsStream: false } => "unary",
+            { Name: "Watch/Watch" or "Lease/LeaseKeepAlive" } => "bidi_stream",
+            _ => "server_stream",
+        };
+        return [type, $"{package}.{parts[0]}", parts[1]];
+    }
+
+    private Meter MeterOf(RpcMethod method) =>
+        _methods.GetOrAdd(method, static (method, sheet) => new Meter(sheet, LabelsOf(method), method.IsStream), sheet);
+
+    private sealed class Meter(Sheet sheet, string[] labels, bool isStream)
+    {
+        private readonly ICounter?[] _codes = new ICounter?[17];
+
+        public ICounter Started { get; } = sheet.Counter(EtcdSeries.Started, labels);
+
+        public IHistogram? Handling { get; } = isStream ? null : sheet.Histogram(EtcdSeries.Handling, labels);
+
+        public ICounter Handled(StatusCode code) =>
+            _codes[(int)code] ??= sheet.Counter(
+                EtcdSeries.Handled, [.. labels, code == StatusCode.Ok ? "OK" : code.ToString()]);
+    }
+}

@@ -1,0 +1,120 @@
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.StateMachine;
+using Result = RaftCluster.Node.Features.Etcd.Messages.Compare.Types.CompareResult;
+using Target = RaftCluster.Node.Features.Etcd.Messages.Compare.Types.CompareTarget;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>
+/// Handles the comparisons of etcd's transactions: it translates them into conditions of a log entry, or evaluates them
+/// locally for a read-only transaction.
+/// </summary>
+internal static class Compares
+{
+    /// <summary>The conditions that together are equivalent to a comparison.</summary>
+    public static IEnumerable<Condition> Conditions(Compare compare)
+    {
+        // The cast is needed: a bare null would convert to an empty end, which means no bound.
+        var end = compare.RangeEnd.IsEmpty ? (ReadOnlyMemory<byte>?)null : KeyRanges.EndOf(compare.RangeEnd);
+        var comparison = ComparisonOf(compare.Result);
+        if (end is { IsEmpty: false } bound && compare.Key.Span.SequenceCompareTo(bound.Span) >= 0)
+        {
+            // The range is empty, and excludes even its first key. If the comparison fails for a missing row, emit two
+            // contradictory conditions.
+            if (!Holds(compare, null))
+            {
+                yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 0);
+                yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 1);
+            }
+
+            yield break;
+        }
+
+        if (compare.Target != Target.Value)
+        {
+            yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, SubjectOf(compare.Target), comparison, NumberOf(compare)) with { End = end };
+            yield break;
+        }
+
+        yield return Condition.OnValue(TableNames.KeyValue, compare.Key.Memory, comparison, compare.Value.Memory) with { End = end };
+        if (compare.Result == Result.NotEqual)
+        {
+            // In etcd, "value is not equal" is false for a missing row.
+            yield return Condition.OnNumber(
+                TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 1) with
+            { End = end };
+        }
+    }
+
+    /// <summary>Whether a comparison holds in a read view. It yields to other long reads.</summary>
+    public static async ValueTask<bool> HoldsAsync(
+        IRowReader rows, Compare compare, Pace pace, CancellationToken aborted)
+    {
+        if (pace.IsLate)
+        {
+            await pace.GoOnAsync(aborted);
+        }
+
+        var revision = rows.Position.Revision;
+        if (compare.RangeEnd.IsEmpty)
+        {
+            return Holds(compare, rows.Get(TableNames.KeyValue, compare.Key.Span, revision));
+        }
+
+        var isAny = false;
+        foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(compare.Key, compare.RangeEnd), revision))
+        {
+            isAny = true;
+            if (!Holds(compare, row))
+            {
+                return false;
+            }
+
+            if (pace.IsOver)
+            {
+                await pace.GoOnAsync(row.Key.Length + row.Value.Length, aborted);
+            }
+        }
+
+        return isAny || Holds(compare, null);
+    }
+
+    private static bool Holds(Compare compare, Row? row) => compare.Target == Target.Value
+        ? row is not null && Comparisons.Holds(row.Value.Span.SequenceCompareTo(compare.Value.Span), ComparisonOf(compare.Result))
+        : Comparisons.Holds(NumberOf(compare.Target, row).CompareTo(NumberOf(compare)), ComparisonOf(compare.Result));
+
+    private static long NumberOf(Target target, Row? row) => (target, row) switch
+    {
+        (_, null) => 0,
+        (Target.Version, _) => row.Version,
+        (Target.Create, _) => row.Created,
+        (Target.Mod, _) => row.Revision,
+        _ => row.Lease,
+    };
+
+    private static long NumberOf(Compare compare) => compare.Target switch
+    {
+        Target.Version => compare.Version,
+        Target.Create => compare.CreateRevision,
+        Target.Mod => compare.ModRevision,
+        _ => compare.Lease,
+    };
+
+    private static ConditionSubject SubjectOf(Target target) => target switch
+    {
+        Target.Version => ConditionSubject.Version,
+        Target.Create => ConditionSubject.Created,
+        Target.Mod => ConditionSubject.Revision,
+        _ => ConditionSubject.Lease,
+    };
+
+    private static Comparison ComparisonOf(Result result) => result switch
+    {
+        Result.Greater => Comparison.Greater,
+        Result.Less => Comparison.Less,
+        Result.NotEqual => Comparison.NotEqual,
+        _ => Comparison.Equal,
+    };
+}

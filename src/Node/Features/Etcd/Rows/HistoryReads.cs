@@ -1,0 +1,80 @@
+using Google.Protobuf;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>
+/// Plans the reads of a writing transaction when their results are too large for its log entry. The entry then only
+/// writes, and the responding node serves each read from history: at the revision before the transaction, or at the
+/// transaction's own.
+/// </summary>
+internal sealed class HistoryReads
+{
+    private readonly HashSet<RequestOp> _after = new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>Chooses the revision for each read.</summary>
+    /// <returns>
+    /// Null if a read lies between two writes of its keys, so that no revision has the rows it must see.
+    /// </returns>
+    public static HistoryReads? Of(TxnRequest request)
+    {
+        var reads = new HistoryReads();
+        return reads.Add(request, [], []) ? reads : null;
+    }
+
+    /// <summary>The rows that an operation returns, as a range; null if it returns none.</summary>
+    public static RangeRequest? RangeOf(RequestOp operation) => operation switch
+    {
+        { RequestPut: { PrevKv: true } put } => new RangeRequest { Key = put.Key },
+        { RequestDeleteRange: { PrevKv: true } delete } =>
+            new RangeRequest { Key = delete.Key, RangeEnd = delete.RangeEnd },
+        _ => operation.RequestRange,
+    };
+
+    /// <summary>Whether an operation must see the rows after the transaction, rather than before it.</summary>
+    public bool IsAfter(RequestOp operation) => _after.Contains(operation);
+
+    private static IEnumerable<KeyRange> WritesOf(RequestOp operation) => operation switch
+    {
+        { RequestPut: { } put } => [KeyRanges.Of(put.Key, ByteString.Empty)],
+        { RequestDeleteRange: { } delete } => [KeyRanges.Of(delete.Key, delete.RangeEnd)],
+        { RequestTxn: { } inner } => inner.Success.Concat(inner.Failure).SelectMany(WritesOf),
+        _ => [],
+    };
+
+    private bool Add(TxnRequest request, KeyRange[] earlier, KeyRange[] later) =>
+        Add([.. request.Success], earlier, later) && Add([.. request.Failure], earlier, later);
+
+    private bool Add(RequestOp[] branch, KeyRange[] earlier, KeyRange[] later)
+    {
+        var writes = Array.ConvertAll(branch, static operation => WritesOf(operation).ToArray());
+        for (var at = 0; at < branch.Length; at++)
+        {
+            var before = earlier.Concat(writes.Take(at).SelectMany(static keys => keys));
+            var behind = later.Concat(writes.Skip(at + 1).SelectMany(static keys => keys));
+            if (branch[at].RequestTxn is { } inner && !Add(inner, [.. before], [.. behind]))
+            {
+                return false;
+            }
+
+            if (RangeOf(branch[at]) is not { Revision: <= 0 } range)
+            {
+                continue;
+            }
+
+            var read = KeyRanges.Of(range.Key, range.RangeEnd);
+            if (before.Any(keys => KeyRanges.Overlap(keys, read)))
+            {
+                if (behind.Concat(writes[at]).Any(keys => KeyRanges.Overlap(keys, read)))
+                {
+                    return false;
+                }
+
+                _after.Add(branch[at]);
+            }
+        }
+
+        return true;
+    }
+}

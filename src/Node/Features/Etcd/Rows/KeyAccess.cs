@@ -1,0 +1,52 @@
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>
+/// Checks access for etcd's writes and transactions, by passing the keys and leases that they touch to
+/// <see cref="RequestAccess"/>.
+/// </summary>
+internal static class KeyAccess
+{
+    /// <summary>Why the caller may not put this key; null when it may.</summary>
+    public static EtcdStatus? Refuse(EtcdCall call, PutRequest put) => EtcdRefusals.OfAny(Of(call, put));
+
+    /// <summary>Why the caller may not delete these keys; null when it may.</summary>
+    public static EtcdStatus? Refuse(EtcdCall call, DeleteRangeRequest delete) => EtcdRefusals.OfAny(Of(call, delete));
+
+    /// <summary>Why the caller may not do some part of a transaction, in any branch; null when it may.</summary>
+    public static EtcdStatus? Refuse(EtcdCall call, TxnRequest request) =>
+        call.Caller is null or { Right: Right.Admin } ? null : EtcdRefusals.OfAny(Of(call, request));
+
+    private static Problem? Of(EtcdCall call, TxnRequest request) => request.Compare
+        .Select(compare => OfRead(call, compare.Key, compare.RangeEnd))
+        .Concat(request.Success.Concat(request.Failure).Select(operation => operation.RequestCase switch
+        {
+            RequestOp.RequestOneofCase.RequestRange =>
+                OfRead(call, operation.RequestRange.Key, operation.RequestRange.RangeEnd),
+            RequestOp.RequestOneofCase.RequestPut => Of(call, operation.RequestPut),
+            RequestOp.RequestOneofCase.RequestDeleteRange => Of(call, operation.RequestDeleteRange),
+            _ => Of(call, operation.RequestTxn),
+        }))
+        .FirstOrDefault(static problem => problem is not null);
+
+    private static Problem? Of(EtcdCall call, PutRequest put) =>
+        RequestAccess.OfOverwrite(call, Keys(put.Key, ByteString.Empty, writes: true), put.Lease)
+        ?? (put.PrevKv ? OfRead(call, put.Key, ByteString.Empty) : null);
+
+    private static Problem? Of(EtcdCall call, DeleteRangeRequest delete) =>
+        RequestAccess.OfOverwrite(call, Keys(delete.Key, delete.RangeEnd, writes: true), lease: 0)
+        ?? (delete.PrevKv ? OfRead(call, delete.Key, delete.RangeEnd) : null);
+
+    private static Problem? OfRead(EtcdCall call, ByteString key, ByteString end) =>
+        RequestAccess.OfKeys(call, Keys(key, end, writes: false));
+
+    private static TouchedKeys Keys(ByteString key, ByteString end, bool writes) => end.IsEmpty
+        ? TouchedKeys.Row(TableNames.KeyValue, key.Memory, writes)
+        : TouchedKeys.Rows(TableNames.KeyValue, KeyRanges.Of(key, end), writes);
+}

@@ -1,0 +1,198 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>
+/// The methods <c>Put</c>, <c>DeleteRange</c> and <c>Compact</c> of etcd's <c>KV</c> service. etcd's keys are the rows
+/// of the table <c>kv</c>.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="proposals">Proposes the writes.</param>
+/// <param name="reads">Provides views of the rows.</param>
+/// <param name="transactions">Runs the writes whose previous values are too large for a log entry.</param>
+internal sealed class KeyValueService(
+    NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads, TransactionService transactions)
+{
+    /// <summary>The method for forwarding a delete to the leader.</summary>
+    public static readonly LeaderMethod Delete = new("KV/DeleteRange", DeleteRangeResponse.Parser);
+
+    /// <summary>Writes a key.</summary>
+    public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
+    {
+        // A lagging node can't tell whose lease it is, so catch up before the access check.
+        var fault = TransactionCheck.Check(request, api.Options)
+            ?? (request.Lease != 0 && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null)
+            ?? KeyAccess.Refuse(call, request);
+        if (fault is not null)
+        {
+            return fault;
+        }
+
+        if (request is { Lease: 0, PrevKv: false, IgnoreValue: false, IgnoreLease: false })
+        {
+            var put = EntryCodec.EncodePut(TableNames.KeyValue, request.Key.Span, new(request.Value.Memory), contentType: null, Precondition.None);
+            var (written, refused) = await proposals.ProposeAsync(put, call);
+            return written is null ? Explain(refused!, request.Key.Length) : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
+        }
+
+        var operation = new RequestOp { RequestPut = request };
+        var transaction = PlanOf(operation);
+
+        // One row never exceeds the work limit, but a long one that is kept or returned must wait for a permit.
+        _ = await WorkForWrites.CheckAsync(call, [transaction], call.Deadline);
+        var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
+        if (outcome is Outcome.Transacted done)
+        {
+            return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));
+        }
+
+        if (refusal == EtcdStatus.KeyNotFound && request.Lease != 0)
+        {
+            // If both the key and the lease are missing, etcd reports the lease.
+            using var rows = reads.Read();
+            return TransactionPath.HasLease(rows, request.Lease) ? refusal : EtcdStatus.LeaseNotFound;
+        }
+
+        return refusal!.IsTooMuchForEntry
+            ? await WriteLargeAsync(call, operation, refusal)
+            : Explain(refusal, request.Key.Length);
+    }
+
+    /// <summary>Removes a key or a range.</summary>
+    public async ValueTask<Reply> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
+    {
+        if ((TransactionCheck.Check(request) ?? KeyAccess.Refuse(call, request)) is { } fault)
+        {
+            return fault;
+        }
+
+        var isRange = !request.RangeEnd.IsEmpty;
+        if (isRange && !request.PrevKv)
+        {
+            return await RemoveAsync(call, request);
+        }
+
+        // The state machine stops at 4 MiB of previous values, so this never removes much.
+        var operation = new RequestOp { RequestDeleteRange = request };
+        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(
+            EntryCodec.EncodeTransaction(PlanOf(operation)), call, removesMany: isRange);
+        if (outcome is Outcome.Transacted done)
+        {
+            return Reply.Of(TransactionAnswer.Show(request, done.Results.AsSpan(), headers.At(done.Revision)));
+        }
+
+        if (!refusal!.IsTooMuchForEntry)
+        {
+            return refusal;
+        }
+
+        return isRange ? await RemoveLargeAsync(call, operation) : await WriteLargeAsync(call, operation, refusal);
+    }
+
+    /// <summary>Compacts history.</summary>
+    public async ValueTask<Reply> CompactAsync(EtcdCall call, CompactionRequest request)
+    {
+        if (await reads.ConfirmAsync(call) is { } late)
+        {
+            return late;
+        }
+
+        await HistoryCompaction.SavePositionsAsync(api, call.Aborted);
+        long floor;
+        using (var rows = reads.Read())
+        {
+            if (request.Revision < 0 || (request.Revision <= rows.OldestRevision && rows.OldestRevision > 0))
+            {
+                return EtcdStatus.Compacted;
+            }
+
+            if (request.Revision > rows.Position.Revision)
+            {
+                return EtcdStatus.FutureRevision;
+            }
+
+            // Kubernetes compacts every five minutes, and must get a success even while a subscription holds history.
+            floor = HistoryCompaction.Hold(api, rows, request.Revision).Floor;
+        }
+
+        var (outcome, refusal) = await proposals.ProposeAsync(
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, floor)))), call);
+        return outcome is null ? refusal! : Reply.Of(new CompactionResponse { Header = headers.At(outcome.Revision) });
+    }
+
+    /// <summary>
+    /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
+    /// </summary>
+    private static EtcdStatus Explain(EtcdStatus refusal, int key) => refusal == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
+        ? EtcdStatus.Unsupported($"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
+        : refusal;
+
+    private static Transaction PlanOf(RequestOp operation) =>
+        new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []);
+
+    /// <summary>Removes a range as the HTTP API does.</summary>
+    private async ValueTask<Reply> RemoveAsync(EtcdCall call, DeleteRangeRequest request)
+    {
+        var keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        call.Caller = call.Caller?.AsWriter();
+        await WritePath.RunAsync(call, new RangeWrite(TableNames.KeyValue, keys), body: default);
+        if (call.Result is Result.RangeDeleted done)
+        {
+            api.Session.Acknowledge(done.Revision);
+            return Reply.Of(new DeleteRangeResponse { Header = headers.At(done.Revision), Deleted = done.Count });
+        }
+
+        var status = proposals.StatusOf(call, call.Result);
+        if (status != EtcdStatus.NotCapable)
+        {
+            return status;
+        }
+
+        // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
+        var (outcome, refusal) = await proposals.ProposeAsync(
+            EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)), call);
+        return outcome is Outcome.Deleted deleted
+            ? Reply.Of(new DeleteRangeResponse { Header = headers.At(deleted.Revision), Deleted = deleted.Count })
+            : refusal!;
+    }
+
+    /// <summary>Removes a range, and then reads its previous values from the history.</summary>
+    private async ValueTask<Reply> RemoveLargeAsync(EtcdCall call, RequestOp operation)
+    {
+        var reply = await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, all: true)
+            ?? await RemoveAsync(call, operation.RequestDeleteRange);
+        if (reply.Message is not DeleteRangeResponse { Deleted: > 0, PrevKvs.Count: 0 } answer)
+        {
+            return reply;
+        }
+
+        var range = HistoryReads.RangeOf(operation)!;
+        range.Revision = answer.Header.Revision - 1;
+        var isWhole = await transactions.CompleteAsync(
+            call, [new OpenRead(range, read => answer.PrevKvs.AddRange(read.Kvs))]);
+        return isWhole ? reply : EtcdStatus.AnswerLost;
+    }
+
+    private async ValueTask<Reply> WriteLargeAsync(EtcdCall call, RequestOp operation, EtcdStatus refusal)
+    {
+        var reply = await transactions.WriteLargeAsync(call, new TxnRequest { Success = { operation } }, refusal);
+        if (reply.Message is not TxnResponse { Responses: [var only] } whole)
+        {
+            return reply;
+        }
+
+        if (only.ResponsePut is { } put)
+        {
+            put.Header = whole.Header;
+            return Reply.Of(put);
+        }
+
+        only.ResponseDeleteRange.Header = whole.Header;
+        return Reply.Of(only.ResponseDeleteRange);
+    }
+}

@@ -1,0 +1,113 @@
+using Google.Protobuf;
+using Google.Protobuf.Collections;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>Validates transactions, puts and deletes by etcd's rules, before anything is proposed.</summary>
+internal static class TransactionCheck
+{
+    /// <summary>Validates a transaction; null if it is valid.</summary>
+    public static EtcdStatus? Check(TxnRequest request, NodeOptions options) =>
+        Check(request, options.EtcdMaxOperations, options)
+        ?? (CountOf(request) > EtcdLimits.MostNestedOperations ? EtcdStatus.TooManyOperations : null)
+        ?? (Touched.Of(request.Success) is null || Touched.Of(request.Failure) is null ? EtcdStatus.DuplicateKey : null);
+
+    /// <summary>Validates a put; null if it is valid.</summary>
+    public static EtcdStatus? Check(PutRequest request, NodeOptions options) =>
+        request.Key.IsEmpty ? EtcdStatus.EmptyKey
+        : IsLong(request.Key) || IsLong(request.Value, options) ? EtcdStatus.RequestTooLarge
+        : request.IgnoreValue && !request.Value.IsEmpty ? EtcdStatus.ValueProvided
+        : request.IgnoreLease && request.Lease != 0 ? EtcdStatus.LeaseProvided
+        : request.Lease < 0 ? EtcdStatus.LeaseNotFound
+        : null;
+
+    /// <summary>Validates a delete; null if it is valid.</summary>
+    public static EtcdStatus? Check(DeleteRangeRequest request) =>
+        request.Key.IsEmpty ? EtcdStatus.EmptyKey : CheckLength(request.Key, request.RangeEnd);
+
+    /// <summary>
+    /// Whether a key is too long for a log entry. The limit on requests alone does not ensure that it fits.
+    /// </summary>
+    private static bool IsLong(ByteString key) => key.Length > FieldLimits.LongestKey;
+
+    /// <summary>
+    /// Whether a value is too long. The default limit is below etcd's, which programs rely on, so only a limit other
+    /// than the default applies.
+    /// </summary>
+    private static bool IsLong(ByteString value, NodeOptions options) =>
+        value.Length > options.MaxValue && options.MaxValue != NodeOptions.UsualMaxValue;
+
+    private static EtcdStatus? CheckLength(ByteString key, ByteString end) =>
+        IsLong(key) || IsLong(end) ? EtcdStatus.RequestTooLarge : null;
+
+    private static int CountOf(TxnRequest request) => request.Compare.Count
+        + request.Success.Concat(request.Failure).Sum(
+            static operation => operation.RequestTxn is { } inner ? 1 + CountOf(inner) : 1);
+
+    private static EtcdStatus? Check(TxnRequest request, int most, NodeOptions options)
+    {
+        var operations = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
+        return operations > most ? EtcdStatus.TooManyOperations
+            : request.Compare.Any(compare => compare.Key.IsEmpty) ? EtcdStatus.EmptyKey
+            : request.Compare.Any(compare => IsLong(compare.Key) || IsLong(compare.RangeEnd))
+                ? EtcdStatus.RequestTooLarge
+            : request.Success.Concat(request.Failure).Select(
+                operation => Check(operation, most - operations, options)).FirstOrDefault(fault => fault is not null);
+    }
+
+    private static EtcdStatus? Check(RequestOp operation, int most, NodeOptions options) => operation.RequestCase switch
+    {
+        RequestOp.RequestOneofCase.RequestRange =>
+            RangeAnswer.Check(operation.RequestRange)
+                ?? CheckLength(operation.RequestRange.Key, operation.RequestRange.RangeEnd),
+        RequestOp.RequestOneofCase.RequestPut => Check(operation.RequestPut, options),
+        RequestOp.RequestOneofCase.RequestDeleteRange => Check(operation.RequestDeleteRange),
+        RequestOp.RequestOneofCase.RequestTxn => Check(operation.RequestTxn, most, options),
+        _ => EtcdStatus.KeyNotFound,
+    };
+
+    /// <summary>
+    /// The keys that a branch writes. No key may be put twice, or both put and deleted, but it may be deleted twice.
+    /// Two exceptions that etcd allows, and programs rely on, are allowed too: a delete with no upper bound, and a
+    /// delete after a nested transaction that puts.
+    /// </summary>
+    private sealed class Touched
+    {
+        private readonly HashSet<ByteString> _puts = [];
+        private readonly List<KeyRange> _deletes = [];
+
+        /// <summary>The keys of a branch; null if it writes one of them twice in a forbidden way.</summary>
+        public static Touched? Of(RepeatedField<RequestOp> operations)
+        {
+            var all = new Touched();
+            all._deletes.AddRange(operations.Select(static operation => operation.RequestDeleteRange)
+                .Where(static delete => delete is not null && !KeyRanges.IsOpen(delete.RangeEnd))
+                .Select(static delete => KeyRanges.Of(delete.Key, delete.RangeEnd)));
+            foreach (var inner in operations.Select(static operation => operation.RequestTxn).Where(static inner => inner is not null))
+            {
+                // Only one of the two branches runs, so they may have keys in common.
+                if (Of(inner.Success) is not { } then
+                    || Of(inner.Failure) is not { } otherwise
+                    || then._puts.Any(all.Has)
+                    || otherwise._puts.Any(all.Has))
+                {
+                    return null;
+                }
+
+                all._puts.UnionWith(then._puts);
+                all._puts.UnionWith(otherwise._puts);
+                all._deletes.AddRange(then._deletes);
+                all._deletes.AddRange(otherwise._deletes);
+            }
+
+            return operations.All(operation => operation.RequestPut is not { } put || (!all.Has(put.Key) && all._puts.Add(put.Key))) ? all : null;
+        }
+
+        private bool Has(ByteString key) =>
+            _puts.Contains(key) || (_deletes.Count > 0 && _deletes.Exists(deleted => deleted.Has(key.Span)));
+    }
+}

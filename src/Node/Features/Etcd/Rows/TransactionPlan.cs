@@ -1,0 +1,144 @@
+using System.Collections.Immutable;
+using Google.Protobuf.Collections;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>One request in a branch of a transaction.</summary>
+/// <param name="Request">The request.</param>
+/// <param name="Results">How many log operations it translates to.</param>
+/// <param name="Then">The branch of a nested transaction that is taken when its comparisons hold.</param>
+/// <param name="Else">The branch that is taken otherwise.</param>
+internal readonly record struct TransactionStep(RequestOp Request, int Results, TransactionPlan? Then, TransactionPlan? Else);
+
+/// <summary>
+/// Translates one branch of an etcd transaction into the operations of a log entry. A request that returns previous
+/// values or a count gets an additional read operation.
+/// </summary>
+internal sealed class TransactionPlan
+{
+    private readonly List<Operation> _operations = [];
+    private readonly List<TransactionStep> _steps = [];
+    private readonly bool _withReads;
+    private readonly bool _nestsTooMuch;
+
+    /// <summary>Plans a branch.</summary>
+    /// <param name="branch">The branch.</param>
+    /// <param name="withReads">
+    /// Whether the entry reads the rows for the response; otherwise <see cref="HistoryReads"/> does.
+    /// </param>
+    public TransactionPlan(RepeatedField<RequestOp> branch, bool withReads)
+    {
+        _withReads = withReads;
+        foreach (var request in branch)
+        {
+            var before = _operations.Count;
+            var (then, otherwise) = ((TransactionPlan?)null, (TransactionPlan?)null);
+            switch (request.RequestCase)
+            {
+                case RequestOp.RequestOneofCase.RequestRange:
+                    AddRange(request.RequestRange);
+                    break;
+                case RequestOp.RequestOneofCase.RequestPut:
+                    AddPut(request.RequestPut);
+                    break;
+                case RequestOp.RequestOneofCase.RequestDeleteRange:
+                    AddDelete(request.RequestDeleteRange);
+                    break;
+                default:
+                    then = new TransactionPlan(request.RequestTxn.Success, withReads);
+                    otherwise = new TransactionPlan(request.RequestTxn.Failure, withReads);
+                    var conditions = Conditions(request.RequestTxn);
+                    _nestsTooMuch |= !Fits(conditions, then, otherwise);
+                    _operations.Add(new Operation.Choose(conditions, then.Operations, otherwise.Operations));
+                    break;
+            }
+
+            _steps.Add(new TransactionStep(request, _operations.Count - before, then, otherwise));
+        }
+    }
+
+    /// <summary>The requests.</summary>
+    public IReadOnlyList<TransactionStep> Steps => _steps;
+
+    /// <summary>The operations for the log entry.</summary>
+    public ImmutableArray<Operation> Operations => [.. _operations];
+
+    /// <summary>Whether these conditions and operations fit in a log entry.</summary>
+    public static bool Fits(ImmutableArray<Condition> conditions, TransactionPlan then, TransactionPlan otherwise) =>
+        Math.Max(
+            conditions.Length, then._operations.Count + otherwise._operations.Count) <= Transaction.MaximumOperations
+        && !then._nestsTooMuch
+        && !otherwise._nestsTooMuch;
+
+    /// <summary>The conditions of a transaction.</summary>
+    public static ImmutableArray<Condition> Conditions(TxnRequest request) => [.. request.Compare.SelectMany(Compares.Conditions)];
+
+    private void AddRange(RangeRequest range)
+    {
+        if (range.Revision > 0 || !_withReads)
+        {
+            // History does not change, so the responding node can read it outside the entry.
+            return;
+        }
+
+        if (range.RangeEnd.IsEmpty)
+        {
+            _operations.Add(new Operation.Get(TableNames.KeyValue, range.Key.Memory));
+            return;
+        }
+
+        var keys = KeyRanges.Of(range.Key, range.RangeEnd);
+        var isCut = RangeAnswer.IsByKey(range) && range.Limit > 0;
+        _operations.Add(new Operation.Range(
+            TableNames.KeyValue,
+            keys.Start,
+            keys.End,
+            isCut ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
+            KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
+            CountOnly: range.CountOnly,
+            Descending: RangeAnswer.IsByKey(range) && RangeAnswer.IsDescending(range)));
+        if (isCut && !range.CountOnly)
+        {
+            _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, 1, CountOnly: true));
+        }
+    }
+
+    private void AddPut(PutRequest put)
+    {
+        if (put.PrevKv && _withReads)
+        {
+            _operations.Add(new Operation.Get(TableNames.KeyValue, put.Key.Memory));
+        }
+
+        _operations.Add(put.IgnoreValue || put.IgnoreLease
+            ? new Operation.Rewrite(
+                TableNames.KeyValue, put.Key.Memory, put.IgnoreValue ? (ReadOnlyMemory<byte>?)null : put.Value.Memory, put.IgnoreLease ? null : put.Lease)
+            : new Operation.Put(TableNames.KeyValue, put.Key.Memory, put.Value.Memory, ContentType: null,
+                new LeaseChoice(put.Lease, 0)));
+    }
+
+    private void AddDelete(DeleteRangeRequest delete)
+    {
+        if (delete.RangeEnd.IsEmpty)
+        {
+            if (delete.PrevKv && _withReads)
+            {
+                _operations.Add(new Operation.Get(TableNames.KeyValue, delete.Key.Memory));
+            }
+
+            _operations.Add(new Operation.Delete(TableNames.KeyValue, delete.Key.Memory));
+            return;
+        }
+
+        var keys = KeyRanges.Of(delete.Key, delete.RangeEnd);
+        if (delete.PrevKv && _withReads)
+        {
+            _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, int.MaxValue));
+        }
+
+        _operations.Add(new Operation.DeleteRange(TableNames.KeyValue, keys.Start, keys.End));
+    }
+}

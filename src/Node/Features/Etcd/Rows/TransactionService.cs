@@ -1,0 +1,227 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Rows;
+
+/// <summary>
+/// etcd's <c>Txn</c> method. A read-only transaction is evaluated on this node, and one that may write is proposed as
+/// one log entry. If its reads are too large for the entry, it is proposed again without them, and they are served from
+/// history afterwards.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="proposals">Proposes the writes.</param>
+/// <param name="reads">Provides views of the rows.</param>
+internal sealed class TransactionService(
+    NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
+{
+    /// <summary>The method for forwarding a transaction to the leader.</summary>
+    public static readonly LeaderMethod Method = new("KV/Txn", TxnResponse.Parser);
+
+    /// <summary>Validates and runs a transaction.</summary>
+    public async ValueTask<Reply> TransactAsync(EtcdCall call, TxnRequest request)
+    {
+        if (TransactionCheck.Check(request, api.Options) is { } fault)
+        {
+            return fault;
+        }
+
+        var (writes, isHistoric, usesLeases, isLocal) = (false, false, false, true);
+        foreach (var operation in TransactionPath.All(request))
+        {
+            writes |= operation.RequestRange is null;
+            isHistoric |= operation.RequestRange is { Revision: not 0 };
+            usesLeases |= operation.RequestPut is { Lease: not 0 };
+            isLocal &= operation.RequestRange is not { Serializable: false };
+        }
+
+        // A lagging node can't tell whose lease it is, so catch up before the access check.
+        var late = usesLeases && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
+        if ((late ?? KeyAccess.Refuse(call, request)) is { } denied)
+        {
+            return denied;
+        }
+
+        if (!writes)
+        {
+            return await reads.PrepareAsync(call, isLocal) ?? await ReadTogetherAsync(call, request);
+        }
+
+        if (isHistoric && await ReserveAsync(call, request, all: false) is { } missing)
+        {
+            return missing;
+        }
+
+        var reply = await WriteAsync(call, request, later: null);
+        return reply.Status.IsTooMuchForEntry ? await WriteLargeAsync(call, request, reply.Status) : reply;
+    }
+
+    /// <summary>Runs a transaction whose reads were too large for its log entry.</summary>
+    /// <param name="call">The request.</param>
+    /// <param name="request">The transaction, which has passed the access check.</param>
+    /// <param name="refusal">
+    /// The state machine's rejection, which is returned if the reads can't be served separately.
+    /// </param>
+    public async ValueTask<Reply> WriteLargeAsync(EtcdCall call, TxnRequest request, EtcdStatus refusal)
+    {
+        if (HistoryReads.Of(request) is not { } later)
+        {
+            return refusal;
+        }
+
+        return await ReserveAsync(call, request, all: true) ?? await WriteAsync(call, request, later);
+    }
+
+    /// <summary>
+    /// Reserves memory for the reads that follow the write, by running them once beforehand. After the write it is too
+    /// late to reject the request.
+    /// </summary>
+    /// <param name="call">The request.</param>
+    /// <param name="request">The transaction.</param>
+    /// <param name="all">Whether all reads follow the write, and not only those of older revisions.</param>
+    public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool all)
+    {
+        if (await reads.ConfirmAsync(call) is { } late)
+        {
+            return late;
+        }
+
+        using var rows = reads.Read();
+        var pace = call.BeginRead();
+        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
+        var refusal = path.Check(rows);
+        foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
+        {
+            if (refusal is null && range is not null && (all || range.Revision > 0))
+            {
+                refusal = await RangeAnswer.ReadAsync(new RangeResponse(), rows, range, call, pace);
+            }
+        }
+
+        await pace.EndAsync();
+        call.Budget.Restart();
+        return refusal;
+    }
+
+    /// <summary>Completes the response to a write, by serving its pending reads from history.</summary>
+    /// <returns>Whether all of them succeeded.</returns>
+    public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<OpenRead> open)
+    {
+        if (!await api.Session.WaitForAsync(open.Max(static read => read.Range.Revision), call.Deadline.Token))
+        {
+            return false;
+        }
+
+        using var rows = reads.Read();
+        var (isWhole, pace) = (true, call.BeginRead());
+        foreach (var (range, fill) in open)
+        {
+            var answer = new RangeResponse();
+            isWhole = isWhole
+                && RangeAnswer.CheckRevision(rows, range.Revision) is null
+                && await RangeAnswer.ReadAsync(answer, rows, range, call, pace) is null;
+            fill(answer);
+        }
+
+        await pace.EndAsync();
+        return isWhole;
+    }
+
+    private async ValueTask<Reply> WriteAsync(EtcdCall call, TxnRequest request, HistoryReads? later)
+    {
+        var then = new TransactionPlan(request.Success, withReads: later is null);
+        var otherwise = new TransactionPlan(request.Failure, withReads: later is null);
+        var whole = new Transaction([], TransactionPlan.Conditions(request), then.Operations, otherwise.Operations);
+        if (!TransactionPlan.Fits(whole.If, then, otherwise))
+        {
+            return EtcdStatus.TooManyOperations;
+        }
+
+        if (await WorkForWrites.CheckAsync(call, [whole], call.Deadline) is { } tooMuch)
+        {
+            // The reads can be moved out of the entry, but the comparisons can't. So a retry helps only if there are
+            // reads.
+            var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
+            var status = EtcdRefusals.Of(tooMuch);
+            return status.IsTooMuchForEntry && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
+        }
+
+        // The leader checks the amount of work again, because this node may lack the rows.
+        var removesMany = TransactionWork.WalksRanges(whole);
+        var transaction = EntryCodec.EncodeTransaction(whole);
+        var (outcome, refusal) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
+        if (outcome is not Outcome.Transacted transacted)
+        {
+            // If several things are wrong, report the same error as etcd would.
+            var isOfPut = refusal == EtcdStatus.KeyNotFound || refusal == EtcdStatus.LeaseNotFound;
+            return (isOfPut ? await FindFaultAsync(call, request) : null) ?? refusal!;
+        }
+
+        var answers = new TransactionAnswer(transacted, later);
+        var answer = new TxnResponse { Header = headers.At(transacted.Revision), Succeeded = transacted.Succeeded };
+        answer.Responses.AddRange(answers.Show(transacted.Succeeded ? then : otherwise, transacted.Results));
+        return answers.Open is null || await CompleteAsync(call, answers.Open)
+            ? Reply.Of(answer)
+            : EtcdStatus.AnswerLost;
+    }
+
+    private async ValueTask<EtcdStatus?> FindFaultAsync(EtcdCall call, TxnRequest request)
+    {
+        using var rows = reads.Read();
+        var pace = call.BeginRead();
+        var fault = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
+        await pace.EndAsync();
+        return fault;
+    }
+
+    private async ValueTask<Reply> ReadTogetherAsync(EtcdCall call, TxnRequest request)
+    {
+        if (RangeService.RefuseMany(call) is { } full)
+        {
+            return full;
+        }
+
+        using var rows = reads.Read();
+        var pace = call.BeginRead();
+        await pace.GoOnAsync(call.Aborted);
+        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
+        var answer = new TxnResponse { Header = headers.At(rows.Position.Revision) };
+        var refusal = path.Check(rows) ?? await ReadAsync(answer, rows, request, path, call, pace);
+        await pace.EndAsync();
+        return refusal ?? Reply.Of(answer);
+    }
+
+    private static async ValueTask<EtcdStatus?> ReadAsync(
+        TxnResponse answer, IRowReader rows, TxnRequest request, TransactionPath path, EtcdCall call, Pace pace)
+    {
+        answer.Succeeded = path.HasSucceeded(request);
+        foreach (var operation in answer.Succeeded ? request.Success : request.Failure)
+        {
+            var (response, header) = (new ResponseOp(), new ResponseHeader());
+            EtcdStatus? refusal;
+            if (operation.RequestTxn is { } inner)
+            {
+                response.ResponseTxn = new TxnResponse { Header = header };
+                refusal = await ReadAsync(response.ResponseTxn, rows, inner, path, call, pace);
+            }
+            else
+            {
+                header.Revision = rows.Position.Revision;
+                response.ResponseRange = new RangeResponse { Header = header };
+                refusal = await RangeAnswer.ReadAsync(response.ResponseRange, rows, operation.RequestRange, call, pace);
+            }
+
+            if (refusal is not null)
+            {
+                return refusal;
+            }
+
+            answer.Responses.Add(response);
+        }
+
+        return null;
+    }
+}

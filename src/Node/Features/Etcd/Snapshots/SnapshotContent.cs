@@ -1,0 +1,94 @@
+using System.Buffers.Binary;
+using Google.Protobuf;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Snapshots;
+
+/// <summary>
+/// Builds the buckets of an etcd snapshot from a view's rows and leases, as if all history below the view's revision
+/// had been compacted.
+/// </summary>
+internal static class SnapshotContent
+{
+    /// <summary>
+    /// The offset of the sub-revision (the number within a transaction) in a key, after the revision and a separator.
+    /// </summary>
+    private const int SubAt = sizeof(long) + 1;
+
+    /// <summary>Sorts the rows of a view as etcd stores them: by the revision that wrote them.</summary>
+    public static void Sort(IRowReader view, SortedRecords rows, CancellationToken stop)
+    {
+        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.All, view.Position.Revision))
+        {
+            stop.ThrowIfCancellationRequested();
+            var shown = RangeAnswer.Show(row);
+            shown.WriteTo(rows.Add(row.Revision, shown.CalculateSize()));
+        }
+
+        rows.Complete();
+    }
+
+    /// <summary>
+    /// The buckets, in the order of their names. Those for members, users and alarms are empty, because the new cluster
+    /// has its own.
+    /// </summary>
+    /// <param name="position">The view's position in the log.</param>
+    /// <param name="rows">The view's rows.</param>
+    /// <param name="leases">The view's leases.</param>
+    public static IReadOnlyList<BoltBucket> Of(in AppliedPosition position, SortedRecords rows, IEnumerable<(long Id, TimeSpan Term)> leases)
+    {
+        var revision = new byte[SubAt + sizeof(long)];
+        WriteRevision(revision, position.Revision, 0);
+        return
+        [
+            new("alarm", []),
+            new("auth", []),
+            new("authRoles", []),
+            new("authUsers", []),
+            new("cluster", []),
+            new("key", Rows(rows)),
+            new("lease", [.. leases.OrderBy(static lease => lease.Id).Select(static lease => new BoltRow(Number(lease.Id), Lease(lease)))]),
+            new("members", []),
+            new("members_removed", []),
+            new("meta",
+            [
+                new("consistent_index"u8.ToArray(), Number(position.Index)),
+                new("finishedCompactRev"u8.ToArray(), revision),
+                new("scheduledCompactRev"u8.ToArray(), revision),
+                new("term"u8.ToArray(), Number(position.Term)),
+            ]),
+        ];
+    }
+
+    private static IEnumerable<BoltRow> Rows(SortedRecords rows)
+    {
+        var key = new byte[SubAt + sizeof(long)];
+        var (last, sub) = (0L, 0L);
+        foreach (var (revision, record) in rows.Read())
+        {
+            (last, sub) = (revision, revision == last ? sub + 1 : 0);
+            WriteRevision(key, revision, sub);
+            yield return new BoltRow(key, record);
+        }
+    }
+
+    private static byte[] Lease((long Id, TimeSpan Term) lease) =>
+        new StoredLease { ID = lease.Id, TTL = Math.Max(1, (long)Math.Ceiling(lease.Term.TotalSeconds)) }.ToByteArray();
+
+    private static byte[] Number(long value)
+    {
+        var bytes = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(bytes, value);
+        return bytes;
+    }
+
+    private static void WriteRevision(Span<byte> key, long revision, long sub)
+    {
+        BinaryPrimitives.WriteInt64BigEndian(key, revision);
+        key[SubAt - 1] = (byte)'_';
+        BinaryPrimitives.WriteInt64BigEndian(key[SubAt..], sub);
+    }
+}

@@ -1,0 +1,218 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace RaftCluster.Node.Features.Etcd.Snapshots;
+
+/// <summary>The disk has no space for the temporary file of <see cref="SortedRecords"/>.</summary>
+internal sealed class NoRoomException() : Exception("the disk has no room for the rows while they are sorted");
+
+/// <summary>
+/// An external merge sort of records by number, for etcd snapshots. Records that do not fit in memory are written to a
+/// temporary file in sorted runs, which are merged when they are read. The file is unlinked as soon as it is open, so
+/// nothing is left however the process ends.
+/// </summary>
+/// <param name="folder">Where the file is made when one is needed.</param>
+/// <param name="most">How many bytes are kept in memory.</param>
+/// <param name="hasRoom">Whether the disk has space for this many more bytes.</param>
+internal sealed class SortedRecords(string folder, int most, Func<long, bool> hasRoom) : IDisposable
+{
+    private const int HeaderLength = sizeof(long) + sizeof(int);
+
+    private readonly List<(long Number, int At, int Length)> _index = [];
+    private readonly List<(long Start, long End)> _parts = [];
+    private byte[] _memory = [];
+    private int _used;
+    private SafeFileHandle? _file;
+    private long _length;
+
+    /// <summary>Adds a record.</summary>
+    /// <param name="number">Its number.</param>
+    /// <param name="length">Its length.</param>
+    /// <returns>The buffer for its bytes, which the caller must fill before adding another record.</returns>
+    public Span<byte> Add(long number, int length)
+    {
+        if (_used > 0 && _used + length > most)
+        {
+            Spill();
+        }
+
+        if (_memory.Length - _used < length)
+        {
+            Array.Resize(ref _memory, Math.Max(_used + length, Math.Min(most, Math.Max(2 * _memory.Length, 64 << 10))));
+        }
+
+        _index.Add((number, _used, length));
+        _used += length;
+        return _memory.AsSpan(_used - length, length);
+    }
+
+    /// <summary>Finishes sorting. No record may be added afterwards.</summary>
+    public void Complete()
+    {
+        if (_parts.Count == 0)
+        {
+            Sort();
+            return;
+        }
+
+        Spill();
+        _memory = [];
+    }
+
+    /// <summary>
+    /// Enumerates the records in the order of their numbers, which is the same each time. Each is valid until the next
+    /// one is read.
+    /// </summary>
+    public IEnumerable<(long Number, ReadOnlyMemory<byte> Record)> Read()
+    {
+        if (_parts.Count == 0)
+        {
+            foreach (var (number, at, length) in _index)
+            {
+                yield return (number, _memory.AsMemory(at, length));
+            }
+
+            yield break;
+        }
+
+        var next = new PriorityQueue<Part, (long, int)>();
+        for (var at = 0; at < _parts.Count; at++)
+        {
+            var part = new Part(_file!, _parts[at].Start, _parts[at].End, at);
+            part.Next();
+            next.Enqueue(part, part.Place);
+        }
+
+        while (next.TryPeek(out var part, out _))
+        {
+            yield return (part.Number, part.Record);
+            if (part.Next())
+            {
+                next.DequeueEnqueue(part, part.Place);
+            }
+            else
+            {
+                next.Dequeue();
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _file?.Dispose();
+
+    private void Sort() => CollectionsMarshal.AsSpan(_index).Sort(static (one, other) => (one.Number, one.At).CompareTo((other.Number, other.At)));
+
+    private void Spill()
+    {
+        if (!hasRoom(_used + ((long)_index.Count * HeaderLength)))
+        {
+            throw new NoRoomException();
+        }
+
+        if (_file is null)
+        {
+            var path = Path.Combine(folder, $"snapshot-{Guid.NewGuid():n}.tmp");
+            _file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete);
+            File.Delete(path);
+        }
+
+        Sort();
+        var start = _length;
+        var buffer = new byte[256 << 10];
+        var filled = 0;
+        foreach (var (number, at, length) in _index)
+        {
+            if (buffer.Length - filled < HeaderLength + length)
+            {
+                Write(buffer.AsSpan(0, filled));
+                filled = 0;
+            }
+
+            BinaryPrimitives.WriteInt64LittleEndian(buffer.AsSpan(filled), number);
+            BinaryPrimitives.WriteInt32LittleEndian(buffer.AsSpan(filled + sizeof(long)), length);
+            filled += HeaderLength;
+            if (length > buffer.Length - filled)
+            {
+                Write(buffer.AsSpan(0, filled));
+                Write(_memory.AsSpan(at, length));
+                filled = 0;
+                continue;
+            }
+
+            _memory.AsSpan(at, length).CopyTo(buffer.AsSpan(filled));
+            filled += length;
+        }
+
+        Write(buffer.AsSpan(0, filled));
+        _parts.Add((start, _length));
+        _index.Clear();
+        _used = 0;
+    }
+
+    private void Write(ReadOnlySpan<byte> bytes)
+    {
+        RandomAccess.Write(_file!, bytes, _length);
+        _length += bytes.Length;
+    }
+
+    /// <summary>Reads one sorted run of the file.</summary>
+    private sealed class Part(SafeFileHandle file, long start, long end, int order)
+    {
+        private byte[] _buffer = new byte[64 << 10];
+        private long _next = start;
+        private int _at;
+        private int _filled;
+
+        public long Number { get; private set; }
+
+        public ReadOnlyMemory<byte> Record { get; private set; }
+
+        /// <summary>
+        /// The merge order. Of two records with the same number, that of the earlier run comes first.
+        /// </summary>
+        public (long, int) Place => (Number, order);
+
+        public bool Next()
+        {
+            if (_at == _filled && _next == end)
+            {
+                return false;
+            }
+
+            Have(HeaderLength);
+            Number = BinaryPrimitives.ReadInt64LittleEndian(_buffer.AsSpan(_at));
+            var length = BinaryPrimitives.ReadInt32LittleEndian(_buffer.AsSpan(_at + sizeof(long)));
+            _at += HeaderLength;
+            Have(length);
+            Record = _buffer.AsMemory(_at, length);
+            _at += length;
+            return true;
+        }
+
+        /// <summary>Reads from the file until the buffer has this many unread bytes.</summary>
+        private void Have(int count)
+        {
+            if (_filled - _at >= count)
+            {
+                return;
+            }
+
+            var rest = _buffer.AsSpan(_at, _filled - _at);
+            var buffer = count > _buffer.Length ? new byte[count] : _buffer;
+            rest.CopyTo(buffer);
+            (_buffer, _at, _filled) = (buffer, 0, rest.Length);
+            while (_filled < count)
+            {
+                var read = RandomAccess.Read(file, _buffer.AsSpan(_filled, (int)Math.Min(_buffer.Length - _filled, end - _next)), _next);
+                if (read == 0)
+                {
+                    throw new EndOfStreamException("a file is shorter than what was written to it");
+                }
+
+                _filled += read;
+                _next += read;
+            }
+        }
+    }
+}

@@ -1,0 +1,65 @@
+using System.Globalization;
+using System.Net.Sockets;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>
+/// Finds the members that have etcd's alarm <c>NOSPACE</c>: a disk is low, or the quota of <c>kv</c> rejects writes.
+/// </summary>
+/// <param name="api">The node's services.</param>
+internal sealed class Alarms(Http.HttpServices api)
+{
+    /// <summary>
+    /// The path at which a follower queries its leader. Only the leader knows the state of the other disks.
+    /// </summary>
+    public const string Path = "/health/alarms";
+
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The response body for <see cref="Path"/>: the ids of the members that this node knows to have the alarm, one per
+    /// line.
+    /// </summary>
+    public string Show() =>
+        string.Concat(Known().Select(static id => id.ToString(CultureInfo.InvariantCulture) + "\n"));
+
+    /// <summary>
+    /// The ids of the members that have the alarm. A node that can't reach its leader returns those that it knows of
+    /// itself.
+    /// </summary>
+    public async ValueTask<IReadOnlyList<ulong>> FindAsync()
+    {
+        if (api.Consensus.Leadership is not { Role: not Role.Leader, Leader: { } leader })
+        {
+            return Known();
+        }
+
+        try
+        {
+            using var limit = new CancellationTokenSource(_timeLimit, api.Time);
+            var lines = Encoding.ASCII.GetString(await api.Forwarder.AskAsync(leader, Path, limit.Token));
+            var told = lines.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(static line => ulong.Parse(line, CultureInfo.InvariantCulture));
+            return [.. told.Union(OwnDisk())];
+        }
+        catch (Exception away) when (
+            away is HttpRequestException or SocketException or IOException or OperationCanceledException
+                or FormatException or OverflowException)
+        {
+            return Known();
+        }
+    }
+
+    private List<ulong> Known()
+    {
+        var members = OwnDisk().Concat(
+            api.Consensus.VotersWithoutRoom.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
+        using var rows = api.Session.Read();
+        return [.. Notes.IsOverQuota(rows) ? members.Union([EtcdHeaders.IdOf(api.Options.Node)]) : members];
+    }
+
+    private ulong[] OwnDisk() => api.Space?.Look().IsLow == true ? [EtcdHeaders.IdOf(api.Options.Node)] : [];
+}

@@ -1,0 +1,141 @@
+using Google.Protobuf;
+using Google.Protobuf.Collections;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>etcd's <c>Cluster</c> service, which lists and changes the members.</summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="rows">Waits until this node is up to date, for a linearizable list.</param>
+internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, EtcdReads rows)
+{
+    private string Scheme => api.Options.Security.Certificates is null ? "http" : "https";
+
+    /// <summary>
+    /// Whether an id belongs to a member. That includes the id that it had before its node joined, because the tool
+    /// that added it knows only that one.
+    /// </summary>
+    public static bool HasId(Consensus.Member member, ulong id) =>
+        EtcdHeaders.IdOf(member.Id) == id || EtcdHeaders.IdOf(UnstartedMember.NameOf(member.Peer)) == id;
+
+    /// <summary>Lists the members.</summary>
+    public async ValueTask<Reply> ListAsync(EtcdCall call, MemberListRequest request) =>
+        request.Linearizable && await rows.ConfirmAsync(call) is { } late
+            ? late
+            : Reply.Of(new MemberListResponse { Header = headers.At(0), Members = { Members() } });
+
+    /// <summary>
+    /// Adds a placeholder for the node that will join with a peer address. A voter gets its vote when it has caught up.
+    /// </summary>
+    public ValueTask<Reply> AddAsync(EtcdCall call, MemberAddRequest request)
+    {
+        // Every member needs a distinct HTTP address. Until the node reports its own, the peer address is used.
+        if (ReadPeer(request.PeerURLs) is not { } peer
+            || Addresses.ReadUrl($"{Scheme}://{peer}", out var url) is not null)
+        {
+            return new(EtcdStatus.BadMemberUrls);
+        }
+
+        var status = api.Consensus.Status;
+        if (status.Role != Role.Leader)
+        {
+            return new(LeaderCalls.AskLeader);
+        }
+
+        if (status.Members.Any(known => known.Member.Peer.Equals(peer)))
+        {
+            return new(EtcdStatus.PeerUrlExists);
+        }
+
+        var added = new ConfiguredMember(
+            new Consensus.Member(UnstartedMember.NameOf(peer), url, peer),
+            MemberRole.Learner,
+            request.IsLearner ? Promotion.Manual : Promotion.Auto);
+        return ChangeAsync(
+            call,
+            new MemberChange.Add(added.Member, added.Promotion),
+            () => new MemberAddResponse { Header = headers.At(0), Member = Show(added), Members = { Members() } });
+    }
+
+    /// <summary>Removes a member.</summary>
+    public ValueTask<Reply> RemoveAsync(EtcdCall call, MemberRemoveRequest request) => Find(request.ID, out var refusal) is not { } member
+        ? new(refusal)
+        : ChangeAsync(call, new MemberChange.Remove(member.Member.Id), () => new MemberRemoveResponse { Header = headers.At(0), Members = { Members() } });
+
+    /// <summary>Gives a learner its vote.</summary>
+    public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request) =>
+        Find(request.ID, out var refusal) is not { } member ? new(refusal)
+        : member.Configured.Role != MemberRole.Learner ? new(EtcdStatus.NotLearner)
+        : ChangeAsync(
+            call,
+            new MemberChange.Alter(member.Member.Id) { Role = MemberRole.Voter },
+            () => new MemberPromoteResponse { Header = headers.At(0), Members = { Members() } });
+
+    /// <summary>Changes a member's peer address. A member has exactly one.</summary>
+    public ValueTask<Reply> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
+        ReadPeer(request.PeerURLs) is not { } peer ? new(EtcdStatus.BadMemberUrls)
+        : Find(request.ID, out var refusal) is not { } member ? new(refusal)
+        : ChangeAsync(
+            call,
+            new MemberChange.Alter(member.Member.Id) { Peer = peer },
+            () => new MemberUpdateResponse { Header = headers.At(0), Members = { Members() } });
+
+    private static PeerAddress? ReadPeer(RepeatedField<string> urls) =>
+        urls is [var url] && url.Split("://") is ["http" or "https", var address]
+            && Addresses.ReadPeer(address, out var peer) is null
+            ? peer
+            : null;
+
+    /// <summary>Finds a member on the leader, because a follower's list may be stale.</summary>
+    private MemberStatus? Find(ulong id, out EtcdStatus refusal)
+    {
+        var status = api.Consensus.Status;
+        refusal = status.Role == Role.Leader ? EtcdStatus.MemberNotFound : LeaderCalls.AskLeader;
+        return status.Role == Role.Leader ? status.Members.FirstOrDefault(known => HasId(known.Member, id)) : null;
+    }
+
+    private static async ValueTask<Reply> ChangeAsync(EtcdCall call, MemberChange change, Func<IMessage> answer)
+    {
+        await ClusterRequests.ChangeMembersAsync(call, change, body: default);
+        if (call.Result is Result.MembersListed)
+        {
+            return Reply.Of(answer());
+        }
+
+        return (call.Result as Result.Refused)?.Problem.Code switch
+        {
+            ProblemCode.NoSuchMember => EtcdStatus.MemberNotFound,
+            ProblemCode.AddressTaken => EtcdStatus.PeerUrlExists,
+            ProblemCode.WouldLoseQuorum => EtcdStatus.TooFewStarted,
+            ProblemCode.LearnerBehind => EtcdStatus.LearnerBehind,
+            ProblemCode.ChangeInProgress or ProblemCode.LeaderNotChanged => EtcdStatus.Unhealthy,
+            _ => EtcdRefusals.Of(call, call.Result),
+        };
+    }
+
+    private IEnumerable<Messages.Member> Members() =>
+        api.Consensus.Status.Members.Select(known => Show(known.Configured));
+
+    private Messages.Member Show(ConfiguredMember known)
+    {
+        var shown = new Messages.Member
+        {
+            ID = EtcdHeaders.IdOf(known.Id),
+            PeerURLs = { $"{Scheme}://{known.Member.Peer}" },
+        };
+        if (UnstartedMember.Is(known))
+        {
+            // etcd's tools recognize a member that has not started by its empty name.
+            shown.IsLearner = known.Promotion != Promotion.Auto;
+            return shown;
+        }
+
+        (shown.Name, shown.IsLearner) = (known.Id, !known.IsVoter);
+        shown.ClientURLs.Add(Addresses.Show(known.Member.Url));
+        return shown;
+    }
+}

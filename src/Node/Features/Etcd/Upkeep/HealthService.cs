@@ -1,0 +1,96 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Rpc;
+using ServingStatus = RaftCluster.Node.Features.Etcd.Messages.HealthCheckResponse.Types.ServingStatus;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>
+/// The standard gRPC <c>Health</c> service, which probes and load balancers call (grpc/grpc, doc/health-checking.md).
+/// </summary>
+/// <param name="api">The node's services.</param>
+internal sealed class HealthService(NodeServices api)
+{
+    private static readonly EtcdStatus _unknown = new(StatusCode.NotFound, "unknown service");
+    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+
+    // As in etcd, a node without a leader counts as serving, so that a probe does not restart it when other nodes are
+    // down.
+    private ServingStatus Now => api.Health.IsStopping ? ServingStatus.NotServing : ServingStatus.Serving;
+
+    /// <summary>
+    /// Reports whether this node is serving. There is one state for all services, under the empty name.
+    /// </summary>
+    public ValueTask<Reply> CheckAsync(EtcdCall call, HealthCheckRequest request) =>
+        new(request.Service.Length > 0 ? _unknown : Reply.Of(new HealthCheckResponse { Status = Now }));
+
+    /// <summary>Sends the state now, and whenever it changes.</summary>
+    public async ValueTask<EtcdStatus> WatchAsync(EtcdCall call, IEtcdStream stream)
+    {
+        var (isKnown, fault) = await ReadServiceAsync(call, stream);
+        if (fault is not null)
+        {
+            return fault;
+        }
+
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        var discarding = DiscardAsync(stream, end.Token);
+        try
+        {
+            return await ReportAsync(call, stream, isKnown);
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await discarding;
+        }
+    }
+
+    /// <summary>Reads the request without retaining it, because its service name may be long.</summary>
+    private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(
+        EtcdCall call, IEtcdStream stream)
+    {
+        var (request, fault) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
+        return request is null ? (false, fault ?? EtcdStatus.NoMessage) : (request.Service.Length == 0, null);
+    }
+
+    /// <summary>
+    /// Discards further messages. Kestrel would otherwise buffer them up to the stream's window, and this method needs
+    /// no token.
+    /// </summary>
+    private static async Task DiscardAsync(IEtcdStream stream, CancellationToken end)
+    {
+        try
+        {
+            // A read releases the memory of the previous message.
+            _ = await stream.ReadAsync(HealthCheckRequest.Parser, end);
+            await stream.EndReadingAsync(end);
+        }
+        catch (Exception left) when (left is IOException or OperationCanceledException)
+        {
+            // The reporting task notices the end by itself.
+        }
+    }
+
+    private async ValueTask<EtcdStatus> ReportAsync(EtcdCall call, IEtcdStream stream, bool isKnown)
+    {
+        var told = ServingStatus.Unknown;
+        while (true)
+        {
+            var now = isKnown ? Now : ServingStatus.ServiceUnknown;
+            if (now != told)
+            {
+                await stream.WriteAsync(new HealthCheckResponse { Status = now });
+                told = now;
+            }
+
+            if (api.Health.IsStopping)
+            {
+                return EtcdStatus.Stopped;
+            }
+
+            await Task.Delay(_period, api.Time, call.Aborted);
+        }
+    }
+}

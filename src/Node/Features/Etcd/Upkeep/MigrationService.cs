@@ -1,0 +1,55 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>
+/// Accepts the changes that <c>raftctl import --from-etcd</c> sends. It exists because etcd's own methods can set
+/// neither versions nor an order.
+/// </summary>
+/// <param name="proposals">Proposes the changes.</param>
+internal sealed class MigrationService(EtcdProposals proposals)
+{
+    private static readonly EtcdStatus _badVersion = new(
+        StatusCode.InvalidArgument, "raftcluster: a version is out of range");
+    private static readonly EtcdStatus _tooOld = EtcdStatus.Unsupported(
+        "raftcluster: some members run an earlier version");
+
+    /// <summary>Writes changes in their order, up to the first revision that is rejected.</summary>
+    public async ValueTask<Reply> ImportAsync(EtcdCall call, ImportRequest request)
+    {
+        if (Check(request, call.Node.Options.EtcdMaxRequest) is { } fault)
+        {
+            return fault;
+        }
+
+        var transaction = Transaction.Of([.. request.Changes.Select(static change => new Operation.Import(
+            TableNames.KeyValue, change.Key.Memory, change.Value.Memory, change.Lease, change.Version,
+            change.BeginsRevision))]);
+        var (outcome, refusal) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
+        if (outcome is Outcome.Transacted done)
+        {
+            return Reply.Of(new ImportResponse { Written = done.Results.Length });
+        }
+
+        return refusal == EtcdStatus.NotCapable ? _tooOld : refusal!;
+    }
+
+    private static EtcdStatus? Check(ImportRequest request, int longest) =>
+        request.Changes.Count > Transaction.MaximumOperations
+        ? EtcdStatus.TooManyOperations
+        : request.Changes.Select(change => Check(change, longest)).FirstOrDefault(static fault => fault is not null);
+
+    private static EtcdStatus? Check(ImportedChange change, int longest) => change switch
+    {
+        { Key.IsEmpty: true } => EtcdStatus.EmptyKey,
+        { Key.Length: > FieldLimits.LongestKey } => EtcdStatus.RequestTooLarge,
+        _ when change.Key.Length + change.Value.Length > longest => EtcdStatus.RequestTooLarge,
+        { Lease: < 0 } => EtcdStatus.LeaseNotFound,
+        { Version: < 0 or > Operation.Import.HighestVersion } => _badVersion,
+        _ => null,
+    };
+}

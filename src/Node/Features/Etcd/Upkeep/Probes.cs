@@ -1,0 +1,102 @@
+using System.Text;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>
+/// Serves the plain GET endpoints that etcd's tools and probes use: <c>/version</c>, <c>/health</c>, and the individual
+/// checks under <c>/livez</c> and <c>/readyz</c>.
+/// </summary>
+/// <param name="api">The node's services.</param>
+internal sealed class Probes(Http.HttpServices api)
+{
+    private const string Version = "/version";
+    private const string Health = "/health";
+    private const string LiveRead = "/livez/serializable_read";
+    private const string LocalRead = "/readyz/serializable_read";
+    private const string QuorumRead = "/readyz/linearizable_read";
+    private const string Corruption = "/readyz/data_corruption";
+    private const string Voter = "/readyz/non_learner";
+
+    private readonly Alarms _alarms = new(api);
+
+    /// <summary>Whether a request is for one of these endpoints.</summary>
+    public static bool Is(HttpRequest request, string path) =>
+        path is Version or Health or Alarms.Path or LiveRead or LocalRead or QuorumRead or Corruption or Voter
+        && HttpMethods.IsGet(request.Method);
+
+    /// <summary>Handles such a request.</summary>
+    public async ValueTask AnswerAsync(HttpContext http, string path)
+    {
+        switch (path)
+        {
+            case Version:
+                var version = api.Options.EtcdVersion;
+                await ShowAsync(http, isWell: true, "application/json",
+                    $$"""{"etcdserver":"{{version}}","etcdcluster":"{{version}}"}""");
+                break;
+            case Health:
+                var reason = await FindFaultAsync(http.Request.Query);
+                var health = reason is null ? "true" : "false";
+                await ShowAsync(
+                    http, reason is null, "application/json", $$"""{"health":"{{health}}","reason":"{{reason}}"}""");
+                break;
+            case Alarms.Path:
+                await ShowAsync(http, isWell: true, "text/plain", _alarms.Show());
+                break;
+            default:
+                await ShowCheckAsync(http, path);
+                break;
+        }
+    }
+
+    private static async ValueTask ShowAsync(HttpContext http, bool isWell, string type, string text)
+    {
+        http.Response.StatusCode = isWell ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        http.Response.ContentType = type;
+        http.Response.Headers.CacheControl = "no-store";
+        _ = await http.Response.BodyWriter.WriteAsync(Encoding.ASCII.GetBytes(text));
+    }
+
+    private async ValueTask ShowCheckAsync(HttpContext http, string path)
+    {
+        // A node that finds its data damaged exits, so one that responds passes data_corruption.
+        var wrong = path switch
+        {
+            QuorumRead => await TryReadAsync(),
+            LocalRead when api.Consensus.Leadership.IsRebuilding => "this node is being rebuilt",
+            Voter when api.Consensus.Leadership.Role == Role.Learner => "this node is a learner",
+            _ => null,
+        };
+        var name = path[(path.LastIndexOf('/') + 1)..];
+        var passed = http.Request.Query.ContainsKey("verbose") ? $"[+]{name} ok\nok\n" : "ok\n";
+        await ShowAsync(http, wrong is null, "text/plain", wrong is null ? passed : $"[-]{name} failed: {wrong}\n");
+    }
+
+    /// <returns>The reason that <c>/health</c> gives; null when the node is healthy.</returns>
+    private async ValueTask<string?> FindFaultAsync(IQueryCollection query)
+    {
+        if (!query["exclude"].Contains("NOSPACE") && await _alarms.FindAsync() is [_, ..])
+        {
+            return "ALARM NOSPACE";
+        }
+
+        return query["serializable"] is ["true", ..] ? null : await TryReadAsync();
+    }
+
+    /// <returns>Why a linearizable read fails; null when it succeeds.</returns>
+    private async ValueTask<string?> TryReadAsync()
+    {
+        if (api.Consensus.Leadership.Leader is null || api.Health.IsStopping)
+        {
+            return "RAFT NO LEADER";
+        }
+
+        using var deadline = Deadline.Start(EtcdLimits.LongestWait, api.Time);
+        return await api.Session.ConfirmAsync(deadline) == Passage.Open
+            ? null
+            : "RANGE ERROR:etcdserver: request timed out";
+    }
+}

@@ -1,0 +1,95 @@
+using System.Security.Cryptography;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Snapshots;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.Node.Features.Etcd.Upkeep;
+
+/// <summary>
+/// The method <c>Snapshot</c> of etcd's <c>Maintenance</c> service. It streams this node's rows and leases as a file
+/// from which etcd can be restored.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
+{
+    /// <summary>How many bytes of rows are sorted in memory.</summary>
+    private const int MostInMemory = 32 << 20;
+
+    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+
+    /// <summary>Sends the file, followed by its SHA-256, which etcd's tools expect.</summary>
+    public async ValueTask<EtcdStatus> SaveAsync(EtcdCall call, IEtcdStream stream)
+    {
+        using (call.Deadline.EndWith(call.Aborted))
+        {
+            var (request, fault) = await stream.ReadAsync(SnapshotRequest.Parser, call.Deadline.Token);
+            if (request is null)
+            {
+                return fault ?? new EtcdStatus(StatusCode.Internal, "grpc: a request message is expected");
+            }
+
+            await stream.EndReadingAsync(call.Deadline.Token);
+        }
+
+        // A client that stops reading must not keep the backup slot and the disk space.
+        await using var clock = api.Time.CreateTimer(static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.LongestStall), stream, _period, _period);
+        if (!api.Backups.TryEnter())
+        {
+            return EtcdStatus.TooManyRequests;
+        }
+
+        try
+        {
+            using var rows = new SortedRecords(api.Options.Data, MostInMemory, HasRoom);
+            var (file, revision) = await Task.Run(() => LayOut(rows, call.Aborted), call.Aborted);
+            await SendAsync(file, headers.At(revision), stream);
+            return EtcdStatus.Ok;
+        }
+        catch (NoRoomException)
+        {
+            return EtcdStatus.NoSpace;
+        }
+        finally
+        {
+            api.Backups.Leave();
+        }
+    }
+
+    private (BoltFile File, long Revision) LayOut(SortedRecords rows, CancellationToken stop)
+    {
+        AppliedPosition position;
+        List<(long Id, TimeSpan Term)> leases;
+        using (var view = api.Session.Read())
+        {
+            position = view.Position;
+            leases = [.. view.Range(SystemTables.Leases, KeyRange.All, position.Revision).Select(static row =>
+                (LeaseRecord.IdOf(row.Key.Span), TimeSpan.FromMilliseconds(LeaseRecord.Read(row.Value.Span).TtlMs)))];
+            SnapshotContent.Sort(view, rows, stop);
+        }
+
+        return (new BoltFile(SnapshotContent.Of(position, rows, leases), stop), position.Revision);
+    }
+
+    private static async ValueTask SendAsync(BoltFile file, ResponseHeader header, IEtcdStream stream)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var left = file.Length;
+        foreach (var piece in file.Read())
+        {
+            hash.AppendData(piece.Span);
+            left -= piece.Length;
+            await stream.WriteAsync(new SnapshotResponse { Header = header, RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(piece) });
+        }
+
+        await stream.WriteAsync(new SnapshotResponse { Header = header, Blob = UnsafeByteOperations.UnsafeWrap(hash.GetHashAndReset()) });
+    }
+
+    /// <summary>Whether the disk has space for this many more bytes, beyond its reserve.</summary>
+    private bool HasRoom(long bytes) => api.Space?.Look() is not { Reserve: > 0 } room || room.Free - bytes >= room.Reserve + room.Working;
+}

@@ -1,0 +1,58 @@
+using System.Threading.Channels;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd.Watches;
+
+/// <summary>An internal watch, with which locks and elections wait for changes of some keys.</summary>
+internal sealed class ChangeWaiter : IDisposable
+{
+    private readonly ChangeHub _hub;
+    private readonly ResponseMeter? _budget;
+    private readonly WatchEvents _events;
+    private readonly Watch _watch;
+    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+
+    /// <param name="hub">The source of the changes.</param>
+    /// <param name="keys">Which keys, and which changes.</param>
+    /// <param name="next">The first revision that is of interest.</param>
+    /// <param name="budget">
+    /// Counts the changes' memory until the next call of <see cref="NextAsync"/>; null if they have no values.
+    /// </param>
+    public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, ResponseMeter? budget = null)
+    {
+        (_hub, _budget, _events) = (hub, budget, new WatchEvents(budget));
+        _watch = new Watch(hub, 0, keys, next, _ => _signal.Writer.TryWrite(true));
+    }
+
+    /// <summary>Waits for changes.</summary>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <returns>The next events; empty if the history that they are in was compacted, or if the node stops.</returns>
+    public async ValueTask<List<Event>> NextAsync(CancellationToken stop)
+    {
+        _budget?.Release();
+        while (!_hub.IsStopping)
+        {
+            var step = await _events.ReadAsync(_watch, stop);
+            if (step.Compacted > 0 || step.Events.Count > 0)
+            {
+                return step.Events;
+            }
+
+            if (step.Refusal is not null)
+            {
+                await _budget!.WaitAsync(stop);
+            }
+            else if (!step.HasMore)
+            {
+                await _signal.Reader.ReadAsync(stop);
+            }
+        }
+
+        return [];
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _watch.Dispose();
+}

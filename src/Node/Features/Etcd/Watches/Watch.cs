@@ -1,0 +1,122 @@
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Etcd.Watches;
+
+/// <summary>
+/// One watch of a <see cref="WatchStream"/>: its keys, its options, and its position in the change log.
+/// </summary>
+internal sealed class Watch : IDisposable
+{
+    /// <summary>The memory of a watch, its cursor and its entry in the hub, without their keys.</summary>
+    private const int Overhead = 1200;
+
+    /// <summary>The request, the range, the filter and the hub's index each have the key.</summary>
+    private const int CopiesOfKey = 4;
+
+    private readonly bool _isMute;
+    private int _isDue;
+
+    /// <param name="hub">The node's changes.</param>
+    /// <param name="id">Its id on the stream.</param>
+    /// <param name="request">What is watched.</param>
+    /// <param name="start">The first revision that is of interest.</param>
+    /// <param name="wake">Called when there are changes for it.</param>
+    public Watch(ChangeHub hub, long id, WatchCreateRequest request, long start, Action<Watch> wake)
+    {
+        (Id, Start, Keys) = (id, start, KeyRanges.Of(request.Key, request.RangeEnd));
+        (WantsBefore, WantsProgress, MaySplit) = (request.PrevKv, request.ProgressNotify, request.Fragment);
+        var operations = new List<ChangeOperation>();
+        if (!request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput))
+        {
+            operations.AddRange([ChangeOperation.Insert, ChangeOperation.Update]);
+        }
+
+        if (!request.Filters.Contains(WatchCreateRequest.Types.FilterType.Nodelete))
+        {
+            operations.Add(ChangeOperation.Delete);
+        }
+
+        _isMute = operations.Count == 0;
+        var filter = new ChangeFilter(TableNames.KeyValue, PrefixOf(Keys), [.. operations]);
+        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys };
+    }
+
+    /// <summary>Its reservation, which is released with it; null if its stream's reservation covers it.</summary>
+    public Reservation? Memory { get; init; }
+
+    /// <summary>Its id on the stream.</summary>
+    public long Id { get; }
+
+    /// <summary>The keys that it is for.</summary>
+    public KeyRange Keys { get; }
+
+    /// <summary>The first revision that is of interest.</summary>
+    public long Start { get; }
+
+    /// <summary>Yields the changes of all keys that share the prefix of its range.</summary>
+    public ChangeCursor Cursor { get; }
+
+    /// <summary>The timestamp of the last message that was sent for it.</summary>
+    public long SentAt { get; set; }
+
+    /// <summary>How many times in a row its next events got no memory.</summary>
+    public int Rejections { get; set; }
+
+    /// <summary>Whether events include the previous row.</summary>
+    public bool WantsBefore { get; }
+
+    /// <summary>Whether the client requested periodic progress notifications.</summary>
+    public bool WantsProgress { get; }
+
+    /// <summary>Whether the events of one revision may come in several messages.</summary>
+    public bool MaySplit { get; }
+
+    /// <summary>Whether it wants a change that its cursor yields.</summary>
+    public bool Wants(IChangeWalk change) => !_isMute && Keys.Has(change.Key);
+
+    /// <summary>
+    /// Whether a progress notification for a revision may be sent. The client resumes after that revision, which must
+    /// not move it back before its start.
+    /// </summary>
+    public bool HasReached(long revision) => revision >= Start - 1 && Cursor.HasPassed(revision);
+
+    /// <summary>The memory that a watch takes.</summary>
+    public static long CostOf(WatchCreateRequest request) => Overhead + ((long)CopiesOfKey * request.CalculateSize());
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        Cursor.Dispose();
+        Memory?.Dispose();
+    }
+
+    /// <summary>Marks the watch as having work to do; false if it was marked already.</summary>
+    public bool BecomesDue() => Interlocked.Exchange(ref _isDue, 1) == 0;
+
+    /// <summary>Clears that mark, before the work is done.</summary>
+    public void Begin() => Volatile.Write(ref _isDue, 0);
+
+    /// <summary>The common prefix of all keys in a range, as far as the bounds determine it.</summary>
+    private static byte[] PrefixOf(KeyRange keys)
+    {
+        var start = keys.Start.Span;
+        if (keys.End.IsEmpty)
+        {
+            return [];
+        }
+
+        var isPrefix = KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span);
+        var isSingleKey = keys.End.Length == start.Length + 1 && keys.End.Span.StartsWith(start) && keys.End.Span[^1] == 0;
+        if (isPrefix || isSingleKey)
+        {
+            return start.ToArray();
+        }
+
+        return start[..start.CommonPrefixLength(keys.End.Span)].ToArray();
+    }
+}

@@ -1,0 +1,58 @@
+using Google.Protobuf;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Etcd.Watches;
+
+/// <content>The task that reads what the client asks for.</content>
+internal sealed partial class WatchStream
+{
+    /// <summary>Drops unknown fields, because requests wait in a queue and no budget counts those fields.</summary>
+    private static readonly MessageParser<WatchRequest> _parser = WatchRequest.Parser.WithDiscardUnknownFields(true);
+
+    private async Task ReceiveAsync(CancellationToken end)
+    {
+        try
+        {
+            while (true)
+            {
+                // Wait for space before reading, so that the queue always accepts a request whose memory is reserved.
+                _ = await _requests.Writer.WaitToWriteAsync(end);
+                var (request, fault) = await stream.ReadAsync(_parser, end);
+                if (request is null)
+                {
+                    // A client that has finished sending may still receive.
+                    _fault = fault;
+                    Wake();
+                    return;
+                }
+
+                _ = _requests.Writer.TryWrite(Reserve(request));
+                Wake();
+            }
+        }
+        catch (Exception left) when (left is IOException or OperationCanceledException
+            or Microsoft.AspNetCore.Connections.ConnectionAbortedException)
+        {
+            // The serving task notices the end by itself.
+        }
+    }
+
+    /// <summary>
+    /// Reserves a new watch's memory as its request arrives. If there is none, the request's keys are dropped at once.
+    /// </summary>
+    private Received Reserve(WatchRequest request)
+    {
+        if (request.CreateRequest is not { } create)
+        {
+            return new Received(request, null);
+        }
+
+        var memory = api.Budgets.Watches.TryReserve(
+            Watch.CostOf(create), call.BudgetOwner ?? call.Http.Http.Connection.Id);
+        return new Received(memory is null ? new WatchRequest { CreateRequest = new() } : request, memory);
+    }
+
+    /// <summary>A request, and the memory of the watch that it creates.</summary>
+    private readonly record struct Received(WatchRequest Request, Reservation? Memory);
+}

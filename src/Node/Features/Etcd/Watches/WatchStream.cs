@@ -1,0 +1,392 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Features.Etcd.Watches;
+
+/// <summary>
+/// One call of etcd's <c>Watch</c> method, which carries any number of watches. One task reads the client's requests,
+/// and another serves all watches in turn. Only the second one writes, so a progress notification can never overtake an
+/// event.
+/// </summary>
+internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
+{
+    /// <summary>The watch id that addresses all watches of the stream.</summary>
+    private const long All = -1;
+
+    /// <summary>How many requests are queued, and handled in one batch.</summary>
+    private const int MostTogether = 64;
+
+    /// <summary>The interval for checking that there is a leader, and for progress notifications.</summary>
+    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+
+    /// <summary>The denial as etcd formats it in a cancel reason.</summary>
+    private static readonly string _denied = $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
+
+    private static readonly TimeSpan _soon = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMilliseconds(1280);
+
+    private readonly ChangeHub _hub = api.Feeds;
+    private readonly WatchSender _sender = new(headers, stream, call.NewBudget());
+    private readonly Dictionary<long, Watch> _watches = [];
+
+    /// <summary>Bounded, so that a client that sends requests faster than it reads responses has to wait.</summary>
+    private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MostTogether);
+
+    private readonly ConcurrentQueue<Watch> _due = new();
+    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private EtcdStatus? _fault;
+
+    /// <summary>
+    /// The newest watch's reservation, which would leak if the stream ended while that watch is being created.
+    /// </summary>
+    private Reservation? _creating;
+
+    /// <summary>
+    /// Whether the periodic work is due. With thousands of watches it is too expensive to do for each event.
+    /// </summary>
+    private volatile bool _isTime;
+    private long _nextId;
+    private long? _leaderlessSince;
+
+    /// <summary>
+    /// The newest revision when the client requested progress for all watches; 0 if no such request is pending.
+    /// </summary>
+    private long _progressFrom;
+
+    /// <summary>Serves the stream until its client leaves or the node stops.</summary>
+    /// <returns>How it ended.</returns>
+    public async ValueTask<EtcdStatus> RunAsync()
+    {
+        if (!_hub.TryEnter())
+        {
+            return EtcdStatus.TooManyRequests;
+        }
+
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        var period = _hub.Limits.ProgressInterval < _period ? _hub.Limits.ProgressInterval : _period;
+        await using var clock = _hub.Time.CreateTimer(static stream => ((WatchStream)stream!).Tick(), this, period, period);
+        var receiving = ReceiveAsync(end.Token);
+        try
+        {
+            while (true)
+            {
+                await foreach (var _ in _signal.Reader.ReadAllAsync(call.Aborted))
+                {
+                    if ((_fault ?? Over() ?? await RenewAsync()) is { } over)
+                    {
+                        return over;
+                    }
+
+                    await ServeAsync();
+                }
+            }
+        }
+        finally
+        {
+            foreach (var watch in _watches.Values)
+            {
+                watch.Dispose();
+            }
+
+            api.Get<EtcdMeters>().AddWatches(-_watches.Count);
+            _creating?.Dispose();
+            _hub.Leave();
+            // Wait for the reading task, because it must not read from the connection once the next request could
+            // arrive.
+            await end.CancelAsync();
+            await receiving;
+            while (_requests.Reader.TryRead(out var unanswered))
+            {
+                unanswered.Memory?.Dispose();
+            }
+        }
+    }
+
+    private void Wake() => _signal.Writer.TryWrite(true);
+
+    private void Tick()
+    {
+        stream.AbortIfStalled(EtcdLimits.LongestStall);
+        _isTime = true;
+        Wake();
+    }
+
+    /// <summary>
+    /// Periodically checks that the client may still read what it watches, because its token may have been revoked or
+    /// restricted.
+    /// </summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
+    private async ValueTask<EtcdStatus?> RenewAsync()
+    {
+        if (!_isTime)
+        {
+            return null;
+        }
+
+        if (!call.TryRenew(out var now))
+        {
+            return EtcdStatus.InvalidToken;
+        }
+
+        if (now != call.Caller)
+        {
+            call.Caller = now;
+            foreach (var watch in _watches.Values.Where(watch => call.RefuseRead(watch.Keys) is not null).ToList())
+            {
+                Remove(watch);
+                await stream.WriteAsync(new WatchResponse
+                {
+                    Header = headers.At(api.Store.Applied.Revision),
+                    WatchId = watch.Id,
+                    Canceled = true,
+                    CancelReason = _denied,
+                });
+            }
+        }
+
+        return null;
+    }
+
+    private void Remove(Watch watch)
+    {
+        _ = _watches.Remove(watch.Id);
+        watch.Dispose();
+        api.Get<EtcdMeters>().AddWatches(-1);
+    }
+
+    /// <summary>The status with which the stream must end; null if it can continue.</summary>
+    private EtcdStatus? Over()
+    {
+        _leaderlessSince = api.Consensus.Leadership.Leader is null ? _leaderlessSince ?? _hub.Time.GetTimestamp() : null;
+        return _hub.IsStopping ? EtcdStatus.Stopped
+            : call.NeedsLeader && _leaderlessSince is { } since && _hub.Time.GetElapsedTime(since) >= EtcdLimits.LongestLeaderless ? EtcdStatus.NoLeader
+            : null;
+    }
+
+    private async ValueTask ServeAsync()
+    {
+        for (var taken = 0; taken < MostTogether && _requests.Reader.TryRead(out var request); taken++)
+        {
+            await AnswerAsync(request);
+        }
+
+        if (_requests.Reader.Count > 0)
+        {
+            // Handle the remaining requests in the next round, so that events are sent in between.
+            Wake();
+        }
+
+        for (var turns = _due.Count; turns > 0 && _due.TryDequeue(out var watch); turns--)
+        {
+            watch.Begin();
+            if (_watches.GetValueOrDefault(watch.Id) == watch)
+            {
+                await AdvanceAsync(watch);
+            }
+        }
+
+        await TellProgressAsync();
+    }
+
+    private async ValueTask AnswerAsync(Received received)
+    {
+        var request = received.Request;
+        switch (request.RequestUnionCase)
+        {
+            case WatchRequest.RequestUnionOneofCase.CreateRequest:
+                await CreateAsync(request.CreateRequest, received.Memory);
+                break;
+            case WatchRequest.RequestUnionOneofCase.CancelRequest when _watches.GetValueOrDefault(request.CancelRequest.WatchId) is { } watch:
+                Remove(watch);
+                await stream.WriteAsync(new WatchResponse { Header = headers.At(api.Store.Applied.Revision), WatchId = watch.Id, Canceled = true });
+                break;
+            case WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                await api.Session.CatchUpAsync();
+                _progressFrom = Math.Max(1, api.Store.Applied.Revision);
+                break;
+        }
+    }
+
+    private async ValueTask CreateAsync(WatchCreateRequest request, Reservation? memory)
+    {
+        if (memory is null)
+        {
+            await RejectAsync(EtcdStatus.TooManyRequests.Text);
+            return;
+        }
+
+        _creating = memory;
+        await api.Session.CatchUpAsync();
+        await proposals.BeginAsync(call);
+        var revision = api.Store.Applied.Revision;
+        if (request.Key.IsEmpty)
+        {
+            request.Key = ByteString.CopyFrom(0);
+        }
+
+        var id = request.WatchId;
+        var refusal = FindCancelReason();
+        if (refusal is not null)
+        {
+            memory.Dispose();
+            await RejectAsync(refusal);
+            return;
+        }
+
+        string? FindCancelReason()
+        {
+            if (call.RefuseRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null)
+            {
+                return _denied;
+            }
+
+            if (request.StartRevision < 0)
+            {
+                return EtcdStatus.Compacted.Text;
+            }
+
+            if (_watches.Count >= EtcdLimits.MostWatches)
+            {
+                return EtcdStatus.TooManyRequests.Text;
+            }
+
+            if (!request.RangeEnd.IsEmpty
+                && KeyRanges.Of(request.Key, request.RangeEnd) is { End.IsEmpty: false } keys
+                && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0)
+            {
+                return "mvcc: watcher range is empty";
+            }
+
+            return id != 0 && _watches.ContainsKey(id) ? "mvcc: duplicate watch ID provided on the WatchStream" : null;
+        }
+
+        if (id == 0)
+        {
+            while (_watches.ContainsKey(_nextId))
+            {
+                _nextId++;
+            }
+
+            id = _nextId++;
+        }
+
+        var start = request.StartRevision > 0 ? request.StartRevision : revision + 1;
+        var watch = new Watch(_hub, id, request, start, MakeDue) { SentAt = _hub.Time.GetTimestamp(), Memory = memory };
+        _watches.Add(id, watch);
+        api.Get<EtcdMeters>().AddWatches(1);
+        await stream.WriteAsync(new WatchResponse { Header = headers.At(revision), WatchId = id, Created = true });
+        MakeDue(watch);
+    }
+
+    private ValueTask RejectAsync(string reason) => stream.WriteAsync(new WatchResponse
+    {
+        Header = headers.At(api.Store.Applied.Revision),
+        WatchId = All,
+        Created = true,
+        Canceled = true,
+        CancelReason = reason,
+    });
+
+    private void MakeDue(Watch watch)
+    {
+        if (watch.BecomesDue())
+        {
+            _due.Enqueue(watch);
+            Wake();
+        }
+    }
+
+    private async ValueTask AdvanceAsync(Watch watch)
+    {
+        var step = await _sender.SendAsync(watch, call.Aborted);
+        if (step.Compacted > 0)
+        {
+            Remove(watch);
+            await stream.WriteAsync(new WatchResponse
+            {
+                Header = headers.At(api.Store.Applied.Revision),
+                WatchId = watch.Id,
+                Canceled = true,
+                CompactRevision = step.Compacted,
+                CancelReason = (step.Refusal ?? EtcdStatus.Compacted).Text,
+            });
+            return;
+        }
+
+        if (step.Events.Count > 0)
+        {
+            watch.SentAt = _hub.Time.GetTimestamp();
+        }
+
+        watch.Rejections = step.Refusal is null ? 0 : watch.Rejections + 1;
+        if (step.Refusal is not null)
+        {
+            // Other responses hold the memory. Back off, because each attempt reads events and thousands of watches may
+            // be waiting.
+            Later(() => MakeDue(watch), Backoff.Of(watch.Rejections - 1, _soon, _maxRetryDelay));
+        }
+        else if (step.HasMore)
+        {
+            // Queue it again, so that other watches are served in between.
+            MakeDue(watch);
+        }
+    }
+
+    private void Later(Action act, TimeSpan delay) =>
+        BackgroundTasks.StartJob("watch timer", () => LaterAsync(act, delay), failed: act);
+
+    private async Task LaterAsync(Action act, TimeSpan delay)
+    {
+        await Task.Delay(delay, _hub.Time, call.Aborted)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        act();
+    }
+
+    private async ValueTask TellProgressAsync()
+    {
+        if (_progressFrom > 0)
+        {
+            // Read this first: every change up to this revision has been marked on its watches by now.
+            var reached = _watches.Count == 0 ? api.Store.Applied.Revision : _hub.Reached;
+            if (_watches.Values.Any(watch => watch.Start - 1 > api.Store.Applied.Revision))
+            {
+                // Drop the request, because the response would also apply to a watch that starts in the future.
+                _progressFrom = 0;
+            }
+            else if (reached >= _progressFrom && _watches.Values.All(watch => watch.HasReached(reached)))
+            {
+                _progressFrom = 0;
+                await stream.WriteAsync(new WatchResponse { Header = headers.At(reached), WatchId = All });
+            }
+            else
+            {
+                // Poll again soon, because the hub sends no wake-up for revisions that no watch is interested in.
+                Later(Wake, _soon);
+            }
+        }
+
+        if (!_isTime)
+        {
+            return;
+        }
+
+        _isTime = false;
+        var passed = _hub.Reached;
+        foreach (var watch in _watches.Values.Where(watch =>
+            watch.WantsProgress && watch.HasReached(passed)
+                && _hub.Time.GetElapsedTime(watch.SentAt) >= _hub.Limits.ProgressInterval))
+        {
+            watch.SentAt = _hub.Time.GetTimestamp();
+            await stream.WriteAsync(
+                new WatchResponse { Header = headers.At(Math.Max(passed, watch.Cursor.Next - 1)), WatchId = watch.Id });
+        }
+    }
+}

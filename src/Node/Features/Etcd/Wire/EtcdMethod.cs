@@ -1,0 +1,86 @@
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd.Access;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>One method of etcd's services: its handler, the right that it requires, and its audit action.</summary>
+internal abstract class EtcdMethod : RpcMethod
+{
+    /// <summary>The placeholder for any method that does not exist.</summary>
+    public static readonly EtcdMethod Unknown = new StreamMethod(static (_, _) => new(EtcdStatus.NotCapable)) { Name = "other", Number = 0 };
+
+    /// <summary>Its action name in the audit log; null if it is not audited.</summary>
+    public string? Action { get; set; }
+
+    /// <summary>The minimum right that a client needs for it.</summary>
+    public Right Needs { get; set; } = Permissions.Administer;
+
+    /// <summary>Whether a client needs no token for it.</summary>
+    public bool IsOpen => Needs == Permissions.Public;
+
+    /// <summary>Whether a call may wait indefinitely for another client.</summary>
+    public bool Waits { get; init; }
+
+    /// <summary>Whether its calls may stay open for long. Such a method needs a case in <c>chaos flood</c>.</summary>
+    public bool StaysOpen => IsStream || Waits;
+
+    /// <summary>Whether it indicates a client that relies on revisions or leases.</summary>
+    public bool ShowsUse { get; set; }
+
+    /// <summary>Handles a call.</summary>
+    /// <param name="call">The call's context.</param>
+    /// <param name="stream">Its messages.</param>
+    /// <returns>Its status, with the message that is still to be written, if any.</returns>
+    public abstract ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream);
+}
+
+/// <summary>A method with one request and one response.</summary>
+internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> answer) : EtcdMethod
+    where T : class, IMessage<T>
+{
+    /// <inheritdoc/>
+    public override ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream) => stream.TryReadOnly(parser) switch
+    {
+        ({ } request, _) => AnswerAsync(call, request),
+        (_, { } fault) => new(fault),
+        _ => ReceiveAsync(call, stream),
+    };
+
+    private ValueTask<Reply> AnswerAsync(EtcdCall call, T request) => Action is null ? answer(call, request) : AuditAsync(call, request);
+
+    private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
+        new EtcdAudit(call.Http).AnswerAsync(this, request, () => answer(call, request));
+
+    private async ValueTask<Reply> ReceiveAsync(EtcdCall call, IEtcdStream stream)
+    {
+        T? request;
+        using (call.Deadline.EndWith(call.Aborted))
+        {
+            (request, var fault) = await stream.ReadAsync(parser, call.Deadline.Token);
+            if (request is null)
+            {
+                return fault ?? EtcdStatus.NoMessage;
+            }
+
+            await stream.EndReadingAsync(call.Deadline.Token);
+        }
+
+        return await AnswerAsync(call, request);
+    }
+}
+
+/// <summary>A method whose client or server may send any number of messages.</summary>
+internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdStatus>> answer) : EtcdMethod
+{
+    /// <inheritdoc/>
+    public override bool IsStream => true;
+
+    /// <inheritdoc/>
+    public override async ValueTask<Reply> AnswerAsync(EtcdCall call, IEtcdStream stream) => Action is null
+        ? await answer(call, stream)
+        : await new EtcdAudit(call.Http).AnswerAsync(
+            this, new SnapshotRequest(), async () => await answer(call, stream));
+}

@@ -1,0 +1,310 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.IO.Compression;
+using System.IO.Pipelines;
+using Google.Protobuf;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>Accounts for the memory and decoding cost of the message that a call has received last.</summary>
+internal interface IMessageMemory
+{
+    /// <summary>
+    /// Reserves memory for a message, replacing the previous reservation; false if the budget rejects it.
+    /// </summary>
+    bool TryHold(int length);
+
+    /// <summary>Records that this many more bytes were consumed from the stream.</summary>
+    void CountConsumed(long bytes);
+
+    /// <summary>Decodes a message when <see cref="DecodeTurns"/> permits it.</summary>
+    ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop);
+}
+
+/// <summary>
+/// Reads and writes the messages of a gRPC stream. Each has the prefix <c>compressed:u8, length:u32 (big-endian)</c>.
+/// </summary>
+internal static class GrpcFrames
+{
+    /// <summary>How many bytes a message may have beyond the limit for requests, as in etcd.</summary>
+    public const int Overhead = 512 << 10;
+
+    /// <summary>The default maximum length of a message.</summary>
+    public const int LongestMessage = NodeOptions.UsualEtcdMaxRequest + Overhead;
+
+    /// <summary>The length of a message's prefix.</summary>
+    public const int PrefixLength = 5;
+
+    private const string Gzip = "gzip";
+
+    /// <summary>Reads the next message.</summary>
+    /// <param name="input">The stream.</param>
+    /// <param name="parser">Parses the message.</param>
+    /// <param name="encoding">The compression that the client has declared; empty for none.</param>
+    /// <param name="memory">Holds the message's memory until the next one is read.</param>
+    /// <param name="stop">Ends the wait.</param>
+    /// <param name="longest">The maximum length of a message, also after decompression.</param>
+    /// <returns>The message or the error. Both are null at the end of the stream.</returns>
+    public static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
+        PipeReader input, MessageParser<T> parser, string encoding, IMessageMemory memory, CancellationToken stop,
+        int longest = LongestMessage)
+        where T : class, IMessage<T>
+    {
+        _ = memory.TryHold(0);
+        while (true)
+        {
+            var read = await input.ReadAsync(stop);
+            var buffer = read.Buffer;
+            if (buffer.Length >= PrefixLength)
+            {
+                var (isCompressed, length) = ReadPrefix(buffer);
+                var refusal = Refuse(isCompressed, length, encoding, longest)
+                    ?? (memory.TryHold((int)length) ? null : EtcdStatus.TooManyRequests);
+                if (refusal is not null)
+                {
+                    input.AdvanceTo(buffer.Start);
+                    return (null, refusal);
+                }
+
+                if (buffer.Length >= PrefixLength + length)
+                {
+                    return await TakeAsync(input, buffer, (int)length, parser, longest, memory, stop);
+                }
+
+                input.AdvanceTo(buffer.Start, buffer.End);
+                return read.IsCompleted
+                    ? (null, _torn)
+                    : await ReadRestAsync(input, parser, (int)length, longest, memory, stop);
+            }
+
+            input.AdvanceTo(buffer.Start, buffer.End);
+            if (read.IsCompleted)
+            {
+                return (null, buffer.IsEmpty ? null : _torn);
+            }
+        }
+    }
+
+    /// <inheritdoc cref="IEtcdStream.TryReadOnly"/>
+    public static (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(
+        PipeReader input, MessageParser<T> parser, int longest, IMessageMemory memory)
+        where T : class, IMessage<T>
+    {
+        if (!input.TryRead(out var read))
+        {
+            return null;
+        }
+
+        var length = read.Buffer.Length - PrefixLength;
+        if (read.IsCompleted && length >= 0 && length <= Math.Min(longest, DecodeTurns.Small)
+            && ReadPrefix(read.Buffer) == (false, length) && memory.TryHold((int)length))
+        {
+            return Take(input, read.Buffer, (int)length, parser, longest, memory);
+        }
+
+        input.AdvanceTo(read.Buffer.Start);
+        return null;
+    }
+
+    /// <summary>Writes a message; it goes out with the next flush.</summary>
+    /// <returns>Its length.</returns>
+    public static int Write(IBufferWriter<byte> output, IMessage message)
+    {
+        var length = message.CalculateSize();
+        GrpcTraffic.Sent.Add(length);
+        var prefix = output.GetSpan(PrefixLength);
+        prefix[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
+        if (prefix.Length - PrefixLength >= length)
+        {
+            // Each call to the server's writer takes a lock.
+            message.WriteTo(prefix.Slice(PrefixLength, length));
+            output.Advance(PrefixLength + length);
+        }
+        else
+        {
+            output.Advance(PrefixLength);
+            message.WriteTo(output);
+        }
+
+        return length;
+    }
+
+    /// <summary>Writes the prefix of a message whose body follows in chunks.</summary>
+    public static void WritePrefix(IBufferWriter<byte> output, int length)
+    {
+        var prefix = output.GetSpan(PrefixLength);
+        prefix[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
+        output.Advance(PrefixLength);
+    }
+
+    /// <summary>A message with its prefix.</summary>
+    public static byte[] Frame(ReadOnlySpan<byte> message)
+    {
+        var frame = new byte[PrefixLength + message.Length];
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), message.Length);
+        message.CopyTo(frame.AsSpan(PrefixLength));
+        return frame;
+    }
+
+    /// <summary>The first message of a body; empty when it has none.</summary>
+    public static ReadOnlyMemory<byte> Unframe(ReadOnlyMemory<byte> body) =>
+        body.Length >= PrefixLength && BinaryPrimitives.ReadUInt32BigEndian(body.Span[1..]) is var length && length <= body.Length - PrefixLength
+            ? body.Slice(PrefixLength, (int)length)
+            : default;
+
+    private static readonly EtcdStatus _torn = new(StatusCode.Internal, "grpc: the stream ended within a message");
+
+    /// <summary>Waits, with a timeout, for the rest of a message whose memory is reserved.</summary>
+    private static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadRestAsync<T>(
+        PipeReader input, MessageParser<T> parser, int length, int longest, IMessageMemory memory,
+        CancellationToken stop)
+        where T : class, IMessage<T>
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        limit.CancelAfter(EtcdLimits.LongestArrival);
+        try
+        {
+            while (true)
+            {
+                var read = await input.ReadAsync(limit.Token);
+                var buffer = read.Buffer;
+                if (buffer.Length >= PrefixLength + length)
+                {
+                    return await TakeAsync(input, buffer, length, parser, longest, memory, stop);
+                }
+
+                input.AdvanceTo(buffer.Start, buffer.End);
+                if (read.IsCompleted)
+                {
+                    return (null, _torn);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            return (null, new EtcdStatus(
+                StatusCode.DeadlineExceeded, $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.LongestArrival.TotalSeconds} s"));
+        }
+    }
+
+    private static EtcdStatus? Refuse(bool isCompressed, uint length, string encoding, int longest)
+    {
+        if (isCompressed && encoding != Gzip)
+        {
+            return encoding is "" or "identity"
+                ? new EtcdStatus(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding")
+                : new EtcdStatus(StatusCode.Unimplemented, $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"");
+        }
+
+        return length > longest
+            ? new EtcdStatus(
+                StatusCode.ResourceExhausted, $"grpc: received message larger than max ({length} vs. {longest})")
+            : null;
+    }
+
+    private static ValueTask<(T? Message, EtcdStatus? Fault)> TakeAsync<T>(
+        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+        IMessageMemory memory, CancellationToken stop)
+        where T : class, IMessage<T> =>
+        ReadPrefix(buffer).IsCompressed || length > DecodeTurns.Small
+            ? TakeInTurnAsync(input, buffer, length, parser, longest, memory, stop)
+            : new(Take(input, buffer, length, parser, longest, memory));
+
+    private static async ValueTask<(T? Message, EtcdStatus? Fault)> TakeInTurnAsync<T>(
+        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+        IMessageMemory memory, CancellationToken stop)
+        where T : class, IMessage<T>
+    {
+        try
+        {
+            var cost = ReadPrefix(buffer).IsCompressed ? length * DecodeTurns.OfCompressed : length;
+            return await memory.DecodeInTurnAsync(
+                cost, () => Take(input, buffer, length, parser, longest, memory), stop);
+        }
+        catch (OperationCanceledException)
+        {
+            // The server can't drain a body while a read of it is open.
+            input.AdvanceTo(buffer.Start);
+            throw;
+        }
+    }
+
+    private static (T? Message, EtcdStatus? Fault) Take<T>(
+        PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int longest,
+        IMessageMemory memory)
+        where T : class, IMessage<T>
+    {
+        var body = buffer.Slice(PrefixLength, length);
+        try
+        {
+            GrpcTraffic.Received.Add(length);
+            return ReadPrefix(buffer).IsCompressed
+                ? Decompress(body, parser, longest, memory)
+                : (KnownFields<T>.ParserOf(parser).ParseFrom(body), null);
+        }
+        catch (InvalidDataException damaged)
+        {
+            return (null, new EtcdStatus(
+                StatusCode.Internal, $"grpc: failed to decompress the received message: {damaged.Message}"));
+        }
+        catch (InvalidProtocolBufferException malformed)
+        {
+            return (null, new EtcdStatus(StatusCode.Internal, $"grpc: error unmarshalling request: {malformed.Message}"));
+        }
+        finally
+        {
+            input.AdvanceTo(body.End);
+            memory.CountConsumed(PrefixLength + length);
+        }
+    }
+
+    /// <summary>
+    /// Decompresses and parses a message. It stops at the limit, because a short message can expand to a thousand times
+    /// its length.
+    /// </summary>
+    private static (T? Message, EtcdStatus? Fault) Decompress<T>(
+        in ReadOnlySequence<byte> body, MessageParser<T> parser, int longest, IMessageMemory memory)
+        where T : class, IMessage<T>
+    {
+        using var gzip = new GZipStream(new MemoryStream(body.ToArray()), CompressionMode.Decompress);
+        var plain = new ArrayBufferWriter<byte>();
+        while (gzip.Read(plain.GetSpan(4096)) is > 0 and var read)
+        {
+            plain.Advance(read);
+            if (plain.WrittenCount > longest)
+            {
+                return (null, new EtcdStatus(
+                    StatusCode.ResourceExhausted,
+                    $"grpc: received message after decompression larger than max ({longest})"));
+            }
+        }
+
+        return memory.TryHold(plain.WrittenCount)
+            ? (KnownFields<T>.ParserOf(parser).ParseFrom(plain.WrittenSpan), null)
+            : (null, EtcdStatus.TooManyRequests);
+    }
+
+    private static (bool IsCompressed, uint Length) ReadPrefix(in ReadOnlySequence<byte> buffer)
+    {
+        Span<byte> prefix = stackalloc byte[PrefixLength];
+        buffer.Slice(0, PrefixLength).CopyTo(prefix);
+        return (prefix[0] != 0, BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
+    }
+
+    /// <summary>
+    /// Caches a parser that drops unknown fields. A message is charged by its length on the wire, and retained unknown
+    /// fields could take a hundred times that.
+    /// </summary>
+    private static class KnownFields<T>
+        where T : class, IMessage<T>
+    {
+        private static MessageParser<T>? _parser;
+
+        public static MessageParser<T> ParserOf(MessageParser<T> parser) =>
+            _parser ??= parser.WithDiscardUnknownFields(true);
+    }
+}

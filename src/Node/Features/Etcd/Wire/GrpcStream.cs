@@ -1,0 +1,304 @@
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Connections;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>
+/// The server side of one gRPC call over HTTP/2: its messages, deadline and status (grpc/grpc, doc/PROTOCOL-HTTP2.md).
+/// </summary>
+/// <param name="http">The request.</param>
+/// <param name="bodies">Provides the budget for long messages.</param>
+/// <param name="turns">Queues the decoding of compressed and long messages.</param>
+/// <param name="longest">The maximum length of a message.</param>
+internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTurns turns, int longest)
+    : IEtcdStream, IMessageMemory
+{
+    /// <summary>
+    /// The media type of requests and responses. A request may append the messages' encoding after a plus sign.
+    /// </summary>
+    public const string ContentType = "application/grpc";
+
+    /// <summary>The header with the client's deadline.</summary>
+    public const string Timeout = "grpc-timeout";
+
+    /// <summary>Kestrel accepts a response of up to this many bytes without waiting for the client.</summary>
+    private const int MostHeld = 64 << 10;
+
+    private const string Status = "grpc-status";
+    private const string Message = "grpc-message";
+    private const string MessageEncoding = "grpc-encoding";
+
+    private readonly Stall _stall = new();
+    private Reservation? _message;
+    private long _consumed;
+
+    /// <summary>Identifies the owner whose share of the budget its messages count against.</summary>
+    public RequestContext? Call { get; init; }
+
+    /// <summary>Whether a request is a gRPC call.</summary>
+    public static bool Is(HttpRequest request) =>
+        request.ContentType is { } type
+        && type.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
+        // The type may end with the messages' encoding. Any other suffix is another protocol, such as gRPC-Web.
+        && (type.Length == ContentType.Length || type[ContentType.Length] is '+' or ';')
+        && HttpMethods.IsPost(request.Method);
+
+    /// <summary>
+    /// Lifts Kestrel's limits on body size and data rate, because a call may stay open and silent indefinitely.
+    /// </summary>
+    public void Begin()
+    {
+        if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)
+        {
+            size.MaxRequestBodySize = null;
+        }
+
+        if (http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
+        {
+            rate.MinDataRate = null;
+        }
+
+        http.Response.ContentType = ContentType;
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
+        where T : class, IMessage<T> =>
+        GrpcFrames.ReadAsync(
+            http.Request.BodyReader,
+            parser,
+            http.Request.Headers[MessageEncoding].ToString(),
+            this,
+            stop.CanBeCanceled ? stop : http.RequestAborted,
+            longest);
+
+    /// <inheritdoc/>
+    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser, longest, this);
+
+    /// <inheritdoc/>
+    public bool TryHold(int length)
+    {
+        if (length <= BodyReceiver.Free)
+        {
+            _message?.Dispose();
+            return true;
+        }
+
+        _message ??= bodies.Open(http, Call?.BudgetOwner);
+        if (!_message.TryResize(length, Admission.OrAlone))
+        {
+            return false;
+        }
+
+        BodyReceiver.ReportRead(http, _consumed + length);
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public void CountConsumed(long bytes)
+    {
+        _consumed += bytes;
+        BodyReceiver.ReportRead(http, _consumed);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<T> DecodeInTurnAsync<T>(long cost, Func<T> decode, CancellationToken stop) =>
+        turns.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, cost, decode, stop);
+
+    /// <inheritdoc/>
+    public async ValueTask EndReadingAsync(CancellationToken stop)
+    {
+        var input = http.Request.BodyReader;
+        while (await input.ReadAsync(stop) is var read)
+        {
+            CountConsumed(read.Buffer.Length);
+            input.AdvanceTo(read.Buffer.End);
+            if (read.IsCompleted)
+            {
+                return;
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask WriteAsync(IMessage message)
+    {
+        _ = Write(message);
+        _stall.Begin();
+        await http.Response.BodyWriter.FlushAsync(http.RequestAborted);
+        _stall.End();
+    }
+
+    /// <inheritdoc/>
+    public void AbortIfStalled(TimeSpan limit)
+    {
+        if (_stall.Lasts(limit))
+        {
+            http.Abort();
+        }
+    }
+
+    /// <summary>
+    /// Writes the response of a unary call. A short one is sent with the call's end. A long one is flushed now, and its
+    /// client must read it in time.
+    /// </summary>
+    public async ValueTask WriteAnswerAsync(IMessage message)
+    {
+        var length = Write(message);
+        if (length <= MostHeld)
+        {
+            return;
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        limit.CancelAfter(EtcdLimits.TimeToTake(length));
+        try
+        {
+            _ = await http.Response.BodyWriter.FlushAsync(limit.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            http.Abort();
+        }
+    }
+
+    private int Write(IMessage message) => GrpcFrames.Write(http.Response.BodyWriter, message);
+
+    /// <summary>Ends the call.</summary>
+    /// <param name="status">How it ended.</param>
+    /// <param name="hasMessage">Whether a message was written.</param>
+    public void End(EtcdStatus status, bool hasMessage)
+    {
+        // Without a message, the status goes into the headers and there are no trailers.
+        if (!hasMessage && !http.Response.HasStarted)
+        {
+            http.Response.Headers[Status] = Number(status.Code);
+            if (status.Text.Length > 0)
+            {
+                http.Response.Headers[Message] = Encode(status.Text);
+            }
+
+            return;
+        }
+
+        http.Response.AppendTrailer(Status, Number(status.Code));
+        if (status.Text.Length > 0)
+        {
+            http.Response.AppendTrailer(Message, Encode(status.Text));
+        }
+    }
+
+    /// <summary>Parses the client's timeout: at most eight digits and a unit.</summary>
+    /// <param name="headers">The request's headers.</param>
+    /// <param name="wait">The timeout; null if the client sent none.</param>
+    /// <returns>The error; null if the header is valid or absent.</returns>
+    public static EtcdStatus? ReadTimeout(IHeaderDictionary headers, out TimeSpan? wait)
+    {
+        wait = null;
+        var text = headers[Timeout].ToString();
+        if (text.Length == 0)
+        {
+            return null;
+        }
+
+        if (text.Length is > 1 and <= 9 && long.TryParse(text.AsSpan(0, text.Length - 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number))
+        {
+            wait = text[^1] switch
+            {
+                'H' => TimeSpan.FromHours(number),
+                'M' => TimeSpan.FromMinutes(number),
+                'S' => TimeSpan.FromSeconds(number),
+                'm' => TimeSpan.FromMilliseconds(number),
+                'u' => TimeSpan.FromMicroseconds(number),
+                'n' => TimeSpan.FromTicks((number + 99) / 100),
+                _ => null,
+            };
+        }
+
+        return wait is null ? new EtcdStatus(StatusCode.Internal, $"malformed {Timeout}: {text}") : null;
+    }
+
+    /// <summary>Formats a timeout for the header.</summary>
+    public static string ShowTimeout(TimeSpan wait) => string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
+
+    /// <summary>Rejects a call with a problem of the HTTP layer, which applies to every request on the port.</summary>
+    public static void Refuse(HttpContext http, Problem problem)
+    {
+        http.Response.ContentType = ContentType;
+        if (problem.Code == ProblemCode.Overloaded)
+        {
+            // etcd's clients recognize this status, and know that nothing was applied.
+            http.Response.Headers[Status] = Number(EtcdStatus.TooManyRequests.Code);
+            http.Response.Headers[Message] = Encode(EtcdStatus.TooManyRequests.Text);
+            return;
+        }
+
+        var code = (problem.Status ?? HttpCodes.StatusOf(problem.Code)) switch
+        {
+            StatusCodes.Status400BadRequest => StatusCode.InvalidArgument,
+            StatusCodes.Status401Unauthorized => StatusCode.Unauthenticated,
+            StatusCodes.Status403Forbidden => StatusCode.PermissionDenied,
+            StatusCodes.Status408RequestTimeout => StatusCode.DeadlineExceeded,
+            StatusCodes.Status413PayloadTooLarge or StatusCodes.Status414UriTooLong => StatusCode.ResourceExhausted,
+            StatusCodes.Status503ServiceUnavailable => StatusCode.Unavailable,
+            // The outcome is unknown.
+            _ => StatusCode.Unknown,
+        };
+        http.Response.Headers[Status] = Number(code);
+        http.Response.Headers[Message] = Encode($"raftcluster: {problem.Detail}");
+    }
+
+    /// <summary>Reads the status of a call to another node.</summary>
+    public static EtcdStatus ReadStatus(HttpResponseMessage answer)
+    {
+        var code = Find(Status);
+        if (code is null)
+        {
+            // A node that does not know the call has no such header.
+            return EtcdStatus.NotCapable;
+        }
+
+        if (code == "0")
+        {
+            return EtcdStatus.Ok;
+        }
+
+        var status = new EtcdStatus(
+            (StatusCode)byte.Parse(code, CultureInfo.InvariantCulture), Uri.UnescapeDataString(Find(Message) ?? ""));
+        return status == EtcdStatus.NotLeader ? EtcdStatus.NotLeader : status;
+
+        string? Find(string name) =>
+            answer.TrailingHeaders.TryGetValues(name, out var trailing) ? trailing.First()
+            : answer.Headers.TryGetValues(name, out var leading) ? leading.First()
+            : null;
+    }
+
+    private static string Number(StatusCode code) => ((byte)code).ToString(CultureInfo.InvariantCulture);
+
+    private static string Encode(string text)
+    {
+        if (!text.AsSpan().ContainsAnyExceptInRange(' ', '~') && !text.Contains('%', StringComparison.Ordinal))
+        {
+            return text;
+        }
+
+        var encoded = new StringBuilder();
+        foreach (var octet in Encoding.UTF8.GetBytes(text))
+        {
+            _ = octet is >= (byte)' ' and <= (byte)'~' and not (byte)'%'
+                ? encoded.Append((char)octet)
+                : encoded.Append(CultureInfo.InvariantCulture, $"%{octet:X2}");
+        }
+
+        return encoded.ToString();
+    }
+}

@@ -1,0 +1,192 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Json;
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Connections;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>
+/// One call through etcd's JSON gateway. Fields have their protobuf names, 64-bit numbers are strings, and bytes are
+/// base64. A streaming method responds with lines of <c>{"result":…}</c>.
+/// </summary>
+/// <param name="http">The request.</param>
+/// <param name="room">Receives the body within its budget.</param>
+/// <param name="turns">Queues the decoding of long messages.</param>
+/// <param name="isStream">Whether the method streams.</param>
+/// <param name="longest">The maximum length of a message, before base64 encoding.</param>
+internal sealed class JsonStream(
+    HttpContext http, BodyReceiver room, DecodeTurns turns, bool isStream, int longest = GrpcFrames.LongestMessage)
+    : IEtcdStream
+{
+    private readonly Stall _stall = new();
+    private ReadOnlyMemory<byte>? _rest;
+
+    /// <summary>Identifies the owner whose share of the budget its body counts against.</summary>
+    public RequestContext? Call { get; init; }
+
+    /// <inheritdoc/>
+    public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
+        where T : class, IMessage<T>
+    {
+        stop = stop.CanBeCanceled ? stop : http.RequestAborted;
+        if (_rest is null && await ReceiveAsync(stop) is { } refusal)
+        {
+            return (null, refusal);
+        }
+
+        var rest = _rest!.Value;
+        var (message, fault) = await turns.DecodeJsonAsync(
+            Call?.BudgetOwner ?? http.Connection.Id, rest.Length, () => ParseNext(ref rest, parser), stop);
+        _rest = rest;
+
+        // As in etcd, a call without a body has the empty request.
+        return message is null && fault is null && !isStream ? (parser.ParseFrom([]), null) : (message, fault);
+    }
+
+    /// <inheritdoc/>
+    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+        where T : class, IMessage<T> => null;
+
+    /// <inheritdoc/>
+    public ValueTask EndReadingAsync(CancellationToken stop) => default;
+
+    /// <inheritdoc/>
+    public async ValueTask WriteAsync(IMessage message)
+    {
+        if (!http.Response.HasStarted)
+        {
+            http.Response.ContentType = "application/json";
+        }
+
+        var text = GatewayJson.Format(message);
+        var bytes = Encoding.UTF8.GetBytes(isStream ? $"{{\"result\":{text}}}\n" : text);
+        if (!isStream)
+        {
+            // Without a length, the response's end would take a second write to the socket.
+            http.Response.ContentLength = bytes.Length;
+        }
+
+        http.Response.BodyWriter.Write(bytes);
+        _stall.Begin();
+        await http.Response.BodyWriter.FlushAsync(http.RequestAborted);
+        _stall.End();
+    }
+
+    /// <inheritdoc/>
+    public void AbortIfStalled(TimeSpan limit)
+    {
+        if (_stall.Lasts(limit))
+        {
+            http.Abort();
+        }
+    }
+
+    /// <summary>Ends the call with a rejection.</summary>
+    public void Refuse(EtcdStatus status)
+    {
+        var response = http.Response;
+        if (!response.HasStarted)
+        {
+            response.StatusCode = HttpStatusOf(status.Code);
+            response.ContentType = "application/json";
+        }
+
+        response.BodyWriter.Write(Format(status, isStream).Span);
+    }
+
+    /// <summary>Formats a status as the gateway does.</summary>
+    public static ReadOnlyMemory<byte> Format(EtcdStatus status, bool isStream)
+    {
+        var body = new ArrayBufferWriter<byte>(256);
+        using (var json = new Utf8JsonWriter(body, JsonText.Options))
+        {
+            json.WriteStartObject();
+            if (isStream)
+            {
+                json.WriteStartObject("error");
+                json.WriteNumber("grpc_code", (int)status.Code);
+                json.WriteNumber("http_code", HttpStatusOf(status.Code));
+                json.WriteString("message", status.Text);
+                json.WriteEndObject();
+            }
+            else
+            {
+                json.WriteString("error", status.Text);
+                json.WriteNumber("code", (int)status.Code);
+                json.WriteString("message", status.Text);
+            }
+
+            json.WriteEndObject();
+        }
+
+        return body.WrittenMemory;
+    }
+
+    /// <summary>Receives the body, unless it exceeds the maximum length.</summary>
+    private async ValueTask<EtcdStatus?> ReceiveAsync(CancellationToken stop)
+    {
+        var (receipt, body) = await room.ReceiveAsync(http, Call?.BudgetOwner, longest / 3 * 4, stop);
+        switch (receipt)
+        {
+            case Receipt.TooLong:
+                return EtcdStatus.RequestTooLarge;
+            case Receipt.NoRoom:
+                return EtcdStatus.TooManyRequests;
+            case Receipt.Stalled:
+                return new EtcdStatus(
+                    StatusCode.DeadlineExceeded,
+                    $"raftcluster: the body began, and no more of it came for {room.LongestStall.TotalSeconds} s");
+        }
+
+        _rest = body.ToArray();
+        http.Request.BodyReader.AdvanceTo(body.End);
+        return null;
+    }
+
+    /// <summary>
+    /// Parses the first of several JSON messages, and removes it from <paramref name="rest"/>. If both results are
+    /// null, none is left.
+    /// </summary>
+    public static (T? Message, EtcdStatus? Fault) ParseNext<T>(ref ReadOnlyMemory<byte> rest, MessageParser<T> parser)
+        where T : class, IMessage<T>
+    {
+        if (rest.Span.Trim(" \t\r\n"u8).IsEmpty)
+        {
+            return (null, null);
+        }
+
+        try
+        {
+            var reader = new Utf8JsonReader(rest.Span, new JsonReaderOptions { AllowMultipleValues = true });
+            _ = reader.Read();
+            reader.Skip();
+            var end = (int)reader.BytesConsumed;
+            var text = Encoding.UTF8.GetString(rest.Span[..end]);
+            rest = rest[end..];
+            return ((T)GatewayJson.Parse(text, parser.ParseFrom([]).Descriptor), null);
+        }
+        catch (Exception malformed) when (malformed is JsonException or InvalidProtocolBufferException or InvalidJsonException or FormatException)
+        {
+            rest = ReadOnlyMemory<byte>.Empty;
+            return (null, new EtcdStatus(StatusCode.InvalidArgument, malformed.Message));
+        }
+    }
+
+    private static int HttpStatusOf(StatusCode code) => code switch
+    {
+        StatusCode.Ok => StatusCodes.Status200OK,
+        StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
+        StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
+        StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
+        StatusCode.NotFound => StatusCodes.Status404NotFound,
+        StatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
+        StatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
+        StatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
+        StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
+        _ => StatusCodes.Status500InternalServerError,
+    };
+}

@@ -1,0 +1,95 @@
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Rpc;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>Counts the rows of one etcd response as it grows, and reserves their memory. Not thread-safe.</summary>
+/// <param name="memory">An empty reservation of the budget for responses.</param>
+/// <param name="isJson">Whether the response goes out by the gateway.</param>
+internal sealed class ResponseMeter(Reservation memory, bool isJson)
+{
+    /// <summary>A response up to this size reserves nothing.</summary>
+    public const int Small = ResponseSlice.Free;
+
+    /// <summary>What the objects of a row cost besides its key and value.</summary>
+    public const int RowCost = 160;
+
+    /// <summary>The reservation of a long response grows in steps of this size, rather than for each row.</summary>
+    private const int Step = 256 << 10;
+
+    /// <summary>
+    /// How many times its size a response takes in memory: as rows and as bytes to send, and for the gateway also as
+    /// base64 in UTF-16.
+    /// </summary>
+    private readonly int _copies = isJson ? 8 : 2;
+
+    private long _spent;
+    private long _wanted;
+    private long _largest;
+
+    /// <summary>Whether it has reserved something.</summary>
+    public bool HasRoom => memory.Amount > 0;
+
+    /// <summary>The number of bytes that a row is charged.</summary>
+    public static long SizeOf(KeyValue row) => RowCost + row.Key.Length + row.Value.Length;
+
+    /// <summary>Counts bytes that the response is about to keep.</summary>
+    /// <returns>The rejection; null if the bytes are granted.</returns>
+    public EtcdStatus? Spend(long bytes)
+    {
+        var size = _spent + bytes;
+        if (size > Small && size * _copies > memory.Amount && Reserve(size) is { } rejection)
+        {
+            return rejection;
+        }
+
+        _spent = size;
+        return null;
+    }
+
+    /// <summary>Resets the count, and keeps the reservation for what comes next.</summary>
+    public void Restart() => _spent = 0;
+
+    /// <summary>Releases the memory, and waits for the amount that was last rejected.</summary>
+    public ValueTask WaitAsync(CancellationToken stop)
+    {
+        Release();
+        return memory.ResizeAsync(_wanted, stop);
+    }
+
+    /// <summary>Releases the memory.</summary>
+    public void Release()
+    {
+        memory.Dispose();
+        _spent = 0;
+    }
+
+    private EtcdStatus? Reserve(long size)
+    {
+        // A short response counts as a small reservation regardless of its copies, so that large ones never keep it
+        // out.
+        if (size <= MemoryBudget.Small)
+        {
+            _wanted = MemoryBudget.Small;
+            return memory.Amount >= _wanted || memory.TryResize(_wanted) ? null : EtcdStatus.TooManyRequests;
+        }
+
+        if (_largest == 0)
+        {
+            _largest = memory.Pool.LargestFor(memory.Owner);
+        }
+
+        if (size * _copies > _largest)
+        {
+            return new EtcdStatus(
+                StatusCode.ResourceExhausted,
+                $"raftcluster: the answer would have more than {ByteSize.Show(_largest / _copies)}, which is all that "
+                + "this node's memory allows for one: ask for less at once");
+        }
+
+        _wanted = Math.Min((size * _copies) + Step, _largest);
+        return memory.TryResize(_wanted) ? null : EtcdStatus.TooManyRequests;
+    }
+}

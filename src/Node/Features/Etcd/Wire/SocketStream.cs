@@ -1,0 +1,243 @@
+using System.Net.WebSockets;
+using System.Text;
+using System.Threading.Channels;
+using Google.Protobuf;
+using RaftCluster.Node.Features.Documents;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Etcd.Wire;
+
+/// <summary>
+/// A stream of the JSON gateway over a WebSocket, as etcd serves it: each message is a request or a response. So a client
+/// can send further requests on a running watch.
+/// </summary>
+internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
+{
+    private const string BearerProtocol = "Bearer";
+    private const int FirstBuffer = 1 << 10;
+    private static readonly TimeSpan _closeTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly Call _call;
+    private readonly WebSocket _socket;
+    private readonly DecodeTurns _turns;
+    private readonly int _maximumLength;
+    private readonly CancellationTokenSource _gone;
+    private readonly Stall _stall = new();
+    private readonly Channel<Request> _requests = Channel.CreateBounded<Request>(1);
+    private readonly Task _receiving;
+    private Request? _current;
+    private ReadOnlyMemory<byte> _rest;
+    private EtcdStatus? _fault;
+
+    private SocketStream(Call call, WebSocket socket, DecodeTurns turns, int maximumLength)
+    {
+        _call = call;
+        _socket = socket;
+        _turns = turns;
+        _maximumLength = maximumLength;
+
+        // The call ends with its socket, even if the client closes it cleanly.
+        _gone = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        call.Http.RequestAborted = _gone.Token;
+        _receiving = BackgroundTasks.RunJobAsync("gateway socket", ReceiveAsync, call.Http.Abort);
+    }
+
+    /// <summary>
+    /// Accepts the WebSocket handshake. A browser sends its token as the subprotocols <c>Bearer, TOKEN</c>.
+    /// </summary>
+    public static async Task<SocketStream> AcceptAsync(Call call, DecodeTurns turns, int maximumLength)
+    {
+        var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
+        if (offered is [BearerProtocol, var token] && call.Request.Headers.Authorization.Count == 0)
+        {
+            call.Request.Headers.Authorization = $"Bearer {token}";
+        }
+
+        return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, turns, maximumLength);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
+        MessageParser<T> parser, CancellationToken stop = default)
+        where T : class, IMessage<T>
+    {
+        while (true)
+        {
+            var (message, fault) = await _turns.DecodeJsonAsync(
+                _call.BudgetOwner ?? _call.Http.Connection.Id,
+                _rest.Length,
+                () => JsonStream.ParseNext(ref _rest, parser),
+                stop);
+            if (_rest.IsEmpty || message is null)
+            {
+                _rest = default;
+                _current?.Memory.Dispose();
+            }
+
+            if (message is not null || fault is not null)
+            {
+                return (message, fault);
+            }
+
+            if (!await _requests.Reader.WaitToReadAsync(stop) || !_requests.Reader.TryRead(out _current))
+            {
+                return (null, _fault);
+            }
+
+            _rest = _current.Bytes;
+        }
+    }
+
+    /// <inheritdoc/>
+    public (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(MessageParser<T> parser)
+        where T : class, IMessage<T> => null;
+
+    /// <inheritdoc/>
+    public ValueTask EndReadingAsync(CancellationToken stop) => default;
+
+    /// <inheritdoc/>
+    public ValueTask WriteAsync(IMessage message) =>
+        SendAsync(Encoding.UTF8.GetBytes($"{{\"result\":{GatewayJson.Format(message)}}}"), _gone.Token);
+
+    /// <inheritdoc/>
+    public void AbortIfStalled(TimeSpan limit)
+    {
+        if (_stall.Lasts(limit))
+        {
+            _call.Http.Abort();
+        }
+    }
+
+    /// <summary>Sends the call's final status, and closes the socket.</summary>
+    public async Task CloseAsync(EtcdStatus status)
+    {
+        using var timeout = new CancellationTokenSource(_closeTimeout, _call.Api.Time);
+        _requests.Writer.TryComplete();
+        try
+        {
+            if (status != EtcdStatus.Ok)
+            {
+                await SendAsync(JsonStream.Format(status, isStream: true), timeout.Token);
+            }
+
+            await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, timeout.Token);
+            await _receiving.WaitAsync(timeout.Token);
+        }
+        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        {
+            // The client is gone, so there is nobody to notify.
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        _requests.Writer.TryComplete();
+        if (!_receiving.IsCompleted)
+        {
+            _call.Http.Abort();
+            _socket.Abort();
+        }
+
+        await _receiving;
+        _current?.Memory.Dispose();
+        while (_requests.Reader.TryRead(out var unread))
+        {
+            unread.Memory.Dispose();
+        }
+
+        _socket.Dispose();
+        _gone.Dispose();
+    }
+
+    private async ValueTask SendAsync(ReadOnlyMemory<byte> text, CancellationToken stop)
+    {
+        _stall.Begin();
+        try
+        {
+            await _socket.SendAsync(text, WebSocketMessageType.Text, endOfMessage: true, stop);
+        }
+        catch (WebSocketException gone)
+        {
+            await _gone.CancelAsync();
+            throw new OperationCanceledException("the client has left", gone);
+        }
+
+        _stall.End();
+    }
+
+    /// <summary>
+    /// Receives continuously, because a client's close and its responses to pings are noticed only while receiving.
+    /// </summary>
+    private async Task ReceiveAsync()
+    {
+        Reservation? memory = null;
+        try
+        {
+            while (true)
+            {
+                memory = _call.Api.Budgets.Bodies.Open(_call.BudgetOwner);
+                if (await ReceiveMessageAsync(memory) is not { } bytes || !await _requests.Writer.WaitToWriteAsync()
+                    || !_requests.Writer.TryWrite(new Request(bytes, memory)))
+                {
+                    break;
+                }
+            }
+
+            memory.Dispose();
+            _requests.Writer.TryComplete();
+            if (_socket.State != WebSocketState.CloseReceived)
+            {
+                await EditorSocket.DrainAsync(_socket);
+            }
+        }
+        catch (Exception gone) when (EditorSocket.IsGone(gone))
+        {
+            // The finally block cancels the call.
+        }
+        finally
+        {
+            memory?.Dispose();
+            await _gone.CancelAsync();
+        }
+    }
+
+    /// <returns>Null when the client has closed the socket, or the message is rejected.</returns>
+    private async ValueTask<ReadOnlyMemory<byte>?> ReceiveMessageAsync(Reservation memory)
+    {
+        var buffer = new byte[FirstBuffer];
+        var length = 0;
+        using var timeout = new CancellationTokenSource(Timeout.InfiniteTimeSpan, _call.Api.Time);
+        while (true)
+        {
+            var part = await _socket.ReceiveAsync(buffer.AsMemory(length), timeout.Token);
+            length += part.Count;
+            if (part.MessageType == WebSocketMessageType.Close)
+            {
+                return null;
+            }
+
+            if (part.EndOfMessage)
+            {
+                return buffer.AsMemory(0, length);
+            }
+
+            // A partly received message holds memory, so the client must keep sending.
+            timeout.CancelAfter(EtcdLimits.LongestStall);
+            if (length == buffer.Length)
+            {
+                var larger = Math.Min(length * 2, _maximumLength);
+                if (larger == length || !memory.TryResize(larger))
+                {
+                    _fault = larger == length ? EtcdStatus.RequestTooLarge : EtcdStatus.TooManyRequests;
+                    return null;
+                }
+
+                Array.Resize(ref buffer, larger);
+            }
+        }
+    }
+
+    private sealed record Request(ReadOnlyMemory<byte> Bytes, Reservation Memory);
+}

@@ -1,0 +1,159 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// A subscription's webhook (<c>push</c>), as the request specifies it. Error messages never include a secret or a
+/// header's value.
+/// </summary>
+/// <param name="Target">What is stored in the subscription's row.</param>
+/// <param name="Values">The value of each header; null keeps the stored one.</param>
+/// <param name="Key">The signing key that the client supplies; null to keep the stored one, or to generate one.</param>
+internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Values, byte[]? Key)
+{
+    public const int MostHeaders = 32;
+    public const int MostConcurrency = 256;
+    public const int MostEvents = 1000;
+
+    private const int LongestText = 8192;
+    private const string NameSigns = "!#$%&'*+-.^_`|~";
+
+    private static readonly string[] _ownHeaders =
+        ["host", "connection", "keep-alive", "transfer-encoding", "te", "trailer", "upgrade", "expect"];
+
+    private static readonly string[] _ownPrefixes = ["content-", "webhook-", "proxy-"];
+
+    /// <summary>Parses the member <c>push</c>, and reports errors to <paramref name="outer"/>.</summary>
+    public static PushInput? Read(ObjectReader outer, JsonElement json)
+    {
+        var reader = new ObjectReader(json);
+        var url = ReadUrl(reader);
+        var headers = ReadHeaders(reader);
+        var timeout = SubscriptionInput.Time(
+            reader, "timeout", TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(5));
+        var concurrency = (int)(reader.Whole("concurrency", 1, MostConcurrency) ?? 16);
+        var (most, key) = ((int)(reader.Whole("most", 1, MostEvents) ?? 1), ReadKey(reader));
+        reader.End();
+        if (reader.Fault is { } fault)
+        {
+            outer.Fail(fault.In("push"));
+            return null;
+        }
+
+        var target = new PushTarget(url!, [.. headers.Keys], timeout ?? TimeSpan.FromSeconds(15), concurrency, most);
+        return new PushInput(target, [.. headers.Values], key);
+    }
+
+    /// <summary>Reads the member <c>secret</c>; null when there is none.</summary>
+    public static byte[]? ReadKey(ObjectReader reader)
+    {
+        var secret = reader.Text("secret");
+        var key = secret is null ? null : PushSecrets.ParseKey(secret);
+        if (secret is not null && key is null)
+        {
+            reader.Fail("secret", $"is not {PushSecrets.Form}; leave it out to have one made");
+        }
+
+        return key;
+    }
+
+    /// <summary>
+    /// Merges the specified header values with the stored ones, which are reused only for the same host.
+    /// </summary>
+    /// <param name="former">The subscription's previous webhook; null if it had none.</param>
+    /// <param name="stored">Its secrets.</param>
+    /// <param name="headers">All headers.</param>
+    /// <returns>The error; null if every header has a value.</returns>
+    public Fault? JoinHeaders(
+        PushTarget? former, PushSecrets? stored, out ImmutableArray<KeyValuePair<string, string>> headers)
+    {
+        headers = [];
+        var isSameHost = former?.Url.GetLeftPart(UriPartial.Authority) == Target.Url.GetLeftPart(UriPartial.Authority);
+        var kept = isSameHost ? stored?.Headers ?? [] : [];
+        foreach (var (name, stated) in Target.HeaderNames.Zip(Values))
+        {
+            var value = stated
+                ?? kept.FirstOrDefault(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase)).Value;
+            if (value is null)
+            {
+                return new Fault(Places.Member("push.headers", name), "is null, but no value is stored for this host");
+            }
+
+            headers = headers.Add(new(name, value));
+        }
+
+        return null;
+    }
+
+    private static Uri? ReadUrl(ObjectReader reader)
+    {
+        var text = reader.Text("url");
+        _ = Uri.TryCreate(text, UriKind.Absolute, out var url);
+        var wrong = url switch
+        {
+            _ when text is null => "is missing",
+            _ when text.Length > LongestText => $"has more than {LongestText} characters",
+            not { Scheme: "http" or "https", Host.Length: > 0 } => "is no address that begins with https:// or http://",
+            _ when text.Any(static sign => sign <= ' ') => "has a blank or a control character",
+            { UserInfo.Length: > 0 } => "has a user or a password, which answers would show: put them into headers",
+            { Fragment.Length: > 0 } => "has a fragment, which no request carries",
+            _ => null,
+        };
+        if (wrong is not null)
+        {
+            reader.Fail("url", wrong);
+        }
+
+        return url;
+    }
+
+    private static SortedDictionary<string, string?> ReadHeaders(ObjectReader reader)
+    {
+        var headers = new SortedDictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
+        if (reader.Take("headers") is not { } json)
+        {
+            return headers;
+        }
+
+        if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() > MostHeaders)
+        {
+            reader.Fail("headers", $"is no object with at most {MostHeaders} names and their values");
+            return headers;
+        }
+
+        foreach (var header in json.EnumerateObject())
+        {
+            var value = header.Value.ValueKind == JsonValueKind.String ? header.Value.GetString() : null;
+            if (header.Name.Length == 0
+                || !header.Name.All(static sign => char.IsAsciiLetterOrDigit(sign) || NameSigns.Contains(sign)))
+            {
+                // The name is not echoed, because it may be a whole header line with its secret.
+                reader.Fail("headers", "has a name that no header can have: letters, digits and '-' are expected");
+            }
+            else if (Check(header, value) is { } wrong)
+            {
+                reader.Fail(Places.Member("headers", header.Name), wrong);
+            }
+            else if (!headers.TryAdd(header.Name, value?.Trim()))
+            {
+                reader.Fail(Places.Member("headers", header.Name), "is stated twice");
+            }
+        }
+
+        return headers;
+    }
+
+    private static string? Check(JsonProperty header, string? value) => value switch
+    {
+        _ when _ownHeaders.Contains(header.Name, StringComparer.OrdinalIgnoreCase)
+            || _ownPrefixes.Any(prefix => header.Name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)) =>
+            "is a header that the node sets itself",
+        null => header.Value.ValueKind == JsonValueKind.Null ? null : "is no string",
+        { Length: > LongestText } => $"has more than {LongestText} characters",
+        _ when value.AsSpan().ContainsAnyExceptInRange(' ', '~') =>
+            "has a line break, or another character that is not printable ASCII",
+        _ => null,
+    };
+}

@@ -1,0 +1,179 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>A subscription as a request specifies it, and the code that parses and validates it.</summary>
+/// <param name="Definition">What is stored in its row.</param>
+/// <param name="From">The first revision; 0 for all rows first; null for the next change.</param>
+/// <param name="Push">The webhook with its secrets; null if workers fetch the events.</param>
+internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long? From, PushInput? Push)
+{
+    /// <summary>The maximum number of filters, and of columns in <c>changed</c>.</summary>
+    public const int MostTerms = 64;
+
+    public const int MostRetries = 100;
+
+    private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);
+
+    /// <summary>The token that will own it; null for its creator, or to keep the current owner.</summary>
+    public string? Owner { get; init; }
+
+    /// <summary>Reads a definition.</summary>
+    /// <returns>The error; null if the definition is valid.</returns>
+    public static Fault? Read(JsonElement json, out SubscriptionInput input)
+    {
+        var (reader, usual) = (new ObjectReader(json), new SubscriptionDefinition());
+        var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
+        var on = Texts(reader, "on", MostTerms, word => words.Contains(word) ? null : NoneOf(word, words));
+        var retries = Texts(
+            reader, "retries", MostRetries, text => CheckTime(text, default, Ledger.LongestPause, out _));
+        var push = reader.Take("push") is { } target ? PushInput.Read(reader, target) : null;
+        var definition = new SubscriptionDefinition
+        {
+            Table = reader.Text("table"),
+            Prefix = reader.Text("prefix") ?? "",
+            On = usual.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
+            Where = Texts(reader, "where", MostTerms, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
+                ?? [],
+            Changed = Texts(reader, "changed", MostTerms, static name => name.Length == 0 ? "is empty" : null) ?? [],
+            IsTotal = Choice(reader, "order", "key", "total") == 1,
+            By = reader.Text("by"),
+            IsOfAnySite = Choice(reader, "origin", "own", "any") == 1,
+            Hold = Time(reader, "hold", _second, TimeSpan.FromDays(90)) ?? usual.Hold,
+            ClaimFor = Time(reader, "claimFor", _second, TimeSpan.FromHours(12)) ?? usual.ClaimFor,
+            Retries = retries is { } pauses ? [.. pauses.Select(TimeOf)] : usual.Retries,
+            StopsOnFailure = Choice(reader, "onFailure", "dead", "stop") == 1,
+            Format = (EventFormat)Choice(reader, "format", SubscriptionDefinition.Formats),
+            Push = push?.Target,
+        };
+        input = new SubscriptionInput(definition, reader.Whole("from", 0, Operation.Compact.HighestRaise), push)
+        {
+            Owner = reader.Text("owner"),
+        };
+        if (input.Owner is { } owner && !NodeName.IsValid(owner))
+        {
+            reader.Fail("owner", $"is no name of a token: {NodeName.Form}");
+        }
+
+        reader.End();
+        return reader.Fault ?? Check(definition);
+    }
+
+    /// <summary>Reads a duration within bounds; null when the member is missing.</summary>
+    public static TimeSpan? Time(ObjectReader reader, string name, TimeSpan least, TimeSpan most)
+    {
+        if (reader.Text(name) is not { } text)
+        {
+            return null;
+        }
+
+        if (CheckTime(text, least, most, out var time) is { } wrong)
+        {
+            reader.Fail(name, wrong);
+        }
+
+        return time;
+    }
+
+    /// <summary>Reads a list of strings; null when the member is missing or invalid.</summary>
+    /// <param name="reader">The object.</param>
+    /// <param name="name">The member.</param>
+    /// <param name="most">The maximum number of items.</param>
+    /// <param name="check">Returns an error message for an item, or null if it is valid.</param>
+    public static ImmutableArray<string>? Texts(ObjectReader reader, string name, int most, Func<string, string?> check)
+    {
+        var texts = ImmutableArray.CreateBuilder<string>();
+        var isStated = reader.Has(name);
+        foreach (var item in Items(reader, name, most))
+        {
+            var wrong = item.ValueKind == JsonValueKind.String
+                ? check(item.GetString()!)
+                : $"is {ColumnTypes.Describe(item)}: a string is expected";
+            if (wrong is not null)
+            {
+                reader.Fail(Places.Item(name, texts.Count), wrong);
+                return null;
+            }
+
+            texts.Add(item.GetString()!);
+        }
+
+        return isStated ? texts.ToImmutable() : null;
+    }
+
+    /// <summary>Reads the items of a list; empty when the member is missing.</summary>
+    public static JsonElement[] Items(ObjectReader reader, string name, int most)
+    {
+        switch (reader.Take(name))
+        {
+            case { ValueKind: JsonValueKind.Array } list when list.GetArrayLength() <= most:
+                return [.. list.EnumerateArray()];
+            case { ValueKind: JsonValueKind.Array }:
+                reader.Fail(name, $"has more than {most} items");
+                break;
+            case { } other:
+                reader.Fail(name, $"is {ColumnTypes.Describe(other)}: a list is expected");
+                break;
+        }
+
+        return [];
+    }
+
+    private static Fault? Check(SubscriptionDefinition stated)
+    {
+        var ofColumns = stated switch
+        {
+            { Where.IsEmpty: false } => "where",
+            { Changed.IsEmpty: false } => "changed",
+            { By: not null } => "by",
+            _ => null,
+        };
+        return stated switch
+        {
+            { Table: { } table } when SystemTables.IsSystem(table) =>
+                new("table", "is one of the cluster's own tables, which no subscription covers: follow /v1/changes"),
+            { Table: { } table } when !TableNames.IsValid(table) =>
+                new("table", $"is no name of a table: {TableNames.Form}"),
+            { Table: null or TableNames.KeyValue } when ofColumns is not null =>
+                new(ofColumns, "is about columns: it needs table, and one other than kv"),
+            _ when Encoding.UTF8.GetByteCount(stated.Prefix) > FieldLimits.MaximumKeyLength =>
+                new("prefix", $"has more than {FieldLimits.MaximumKeyLength} bytes"),
+            { On.IsEmpty: true } => new("on", "is empty: leave it out for all changes"),
+            { By: "" } => new("by", "is empty: leave it out to keep the order of each row"),
+            { By: not null, IsTotal: true } => new("by", "does not go with the order total"),
+            { Push: null, Format: not EventFormat.Json } => new("format", "needs push: workers take plain JSON"),
+            _ => null,
+        };
+    }
+
+    private static int Choice(ObjectReader reader, string name, params string[] words)
+    {
+        var word = reader.Text(name) ?? words[0];
+        if (!words.Contains(word))
+        {
+            reader.Fail(name, NoneOf(word, words));
+        }
+
+        return Math.Max(0, Array.IndexOf(words, word));
+    }
+
+    private static string NoneOf(string word, string[] words) => $"is one of {string.Join(", ", words)}, not '{word}'";
+
+    private static TimeSpan TimeOf(string text) => Duration.TryParse(text, out var time) ? time : default;
+
+    private static string? CheckTime(string text, TimeSpan least, TimeSpan most, out TimeSpan time)
+    {
+        if (!Duration.TryParse(text, out time))
+        {
+            return $"is no time: {Duration.Form}";
+        }
+
+        return time < least || time > most ? $"is not from {Duration.Format(least)} to {Duration.Format(most)}" : null;
+    }
+}

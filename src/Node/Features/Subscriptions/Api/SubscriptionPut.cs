@@ -1,0 +1,196 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Creates a subscription, or changes its definition. Its progress is preserved, so a program may do this at each
+/// start.
+/// </summary>
+internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
+{
+    /// <inheritdoc/>
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        SubscriptionChecks.Authorize(caller, input.Definition);
+
+    /// <inheritdoc/>
+    protected override Problem? Decide(
+        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+    {
+        var stated = input.Definition;
+        var isMoved = found is not null
+            && (found.Definition.Table, found.Definition.Prefix) != (stated.Table, stated.Prefix);
+        var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
+        var refusal = CheckTable(request.Node, rows)
+            ?? CheckHold(request.Caller, found)
+            ?? CheckOwner(request, storedOwner)
+            ?? (found is null ? CheckNew(request.Caller, rows) : null);
+        if ((refusal ?? (isMoved ? CheckMove(rows) : null)) is { } problem)
+        {
+            return problem;
+        }
+
+        var stored = PushSecrets.Read(rows, Name);
+        if (DecideSecrets(request.Node, found, stored, out var secrets) is { } unfit)
+        {
+            return unfit;
+        }
+
+        var json = stated.ToJson();
+        var owner = NewOwner(request, storedOwner);
+        if (found is not null && owner is null && found.Row.Value.Span.SequenceEqual(json)
+            && secrets.AsSpan().SequenceEqual(stored?.ToArray()))
+        {
+            return null;
+        }
+
+        operations.AddRange(Define(json), Save(ProgressPart.Secrets, secrets));
+        if (owner is not null)
+        {
+            operations.Add(owner.Write(Name));
+        }
+
+        if (found is null)
+        {
+            operations.AddRange(Begin(request, input.From, before: null));
+        }
+        else if (isMoved && found.ReadProgress(rows) is var progress && progress.RowsAt > 0
+            && progress.Next == progress.RowsAt)
+        {
+            // It is still delivering the initial rows, whose positions count within the table and the prefix. So it
+            // starts again.
+            operations.AddRange(Begin(request, from: 0, progress));
+        }
+
+        return null;
+    }
+
+    private Problem? CheckTable(NodeServices node, IRowReader rows)
+    {
+        if (input.Definition.Table is not { } name)
+        {
+            return null;
+        }
+
+        return node.Definitions.Find(rows, name, rows.Position.Revision) switch
+        {
+            null => TableChecks.Absent(name, "table"),
+            { Definition.Leaderless: not null } => Problem.Malformed(
+                "table",
+                $"{name} has no leader, so it has no change log: subscribe to a table with a leader, or read its rows "
+                + $"at /v1/tables/{name}/rows; nothing was done"),
+            var table => input.Definition.CheckColumns(table.Definition) is { } fault
+                ? Refusals.OfInput(fault)
+                : null,
+        };
+    }
+
+    /// <summary>
+    /// Limits how long a read-only token may hold history. Held history keeps the old versions of all rows on every
+    /// disk, and no quota counts those.
+    /// </summary>
+    private Problem? CheckHold(Caller? caller, SubscriptionRow? found)
+    {
+        var (hold, maximum) = (input.Definition.Hold, SubscriptionDefinition.DefaultHold);
+        var isLonger = hold > maximum && (found is null || hold > found.Definition.Hold);
+        return !isLonger || SubscriptionChecks.MayWrite(caller, input.Definition)
+            ? null
+            : new Problem(
+                ProblemCode.Forbidden,
+                $"a hold of more than {Duration.Format(maximum)} needs a token that may write the subscription's rows",
+                "hold");
+    }
+
+    private Problem? CheckOwner(RequestContext request, SubscriptionOwner? stored)
+    {
+        if (input.Owner is not { } stated || stated == stored?.Token)
+        {
+            return null;
+        }
+
+        if (!StoresInfo(request))
+        {
+            const string Detail = "subscriptions have owners once 'raftctl upgrade finish' has run; nothing was done";
+            return new Problem(ProblemCode.NotSupported, Detail, "owner");
+        }
+
+        // Otherwise a token could take over another's subscription, or spread its dead letters over many quotas.
+        return stored is null && stated == request.Caller?.Name ? null : request.Caller?.Require(Right.Admin);
+    }
+
+    /// <summary>The owner to store; null when the stored one stays.</summary>
+    private SubscriptionOwner? NewOwner(RequestContext request, SubscriptionOwner? stored)
+    {
+        var isUnchanged = stored is not null && (input.Owner ?? stored.Token) == stored.Token;
+        if (isUnchanged || !StoresInfo(request))
+        {
+            return null;
+        }
+
+        var token = input.Owner ?? request.Caller?.Name;
+        var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
+        return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, stored?.HasOwnIds ?? true);
+    }
+
+    private Problem? CheckNew(Caller? caller, IRowReader rows)
+    {
+        var free = SubscriptionKeeper.Most - rows.SizeOf(SystemTables.Subscriptions).Rows;
+        if (free <= 0)
+        {
+            return new Problem(
+                ProblemCode.Conflict, $"a cluster has at most {SubscriptionKeeper.Most} subscriptions: delete one");
+        }
+
+        // As with the memory budgets, a read-only token must leave at least as many free as it owns.
+        if (!SubscriptionChecks.MayWrite(caller, input.Definition) && CountOwned(rows, caller?.Name) >= free)
+        {
+            return new Problem(
+                ProblemCode.Conflict,
+                $"a token that only reads may own no more subscriptions than the {free} that stay free: delete one");
+        }
+
+        return SubscriptionChecks.CheckFrom(rows, input.From);
+    }
+
+    private static int CountOwned(IRowReader rows, string? token) =>
+        SubscriptionRow.Names(rows).Count(one => SubscriptionOwner.Read(rows, one).Token == token);
+
+    /// <summary>
+    /// Rejects a change of table or prefix while there are dead letters, because a reader of the new rows must not see
+    /// events of the old ones.
+    /// </summary>
+    private Problem? CheckMove(IRowReader rows) => DeadLetters.Read(rows, Name).Any()
+        ? new Problem(
+            ProblemCode.Conflict,
+            $"subscription '{Name}' has dead letters: replay or discard them before its table or prefix changes")
+        : null;
+
+    private Problem? DecideSecrets(NodeServices node, SubscriptionRow? found, PushSecrets? stored, out byte[]? secrets)
+    {
+        secrets = null;
+        if (input.Push is not { } push)
+        {
+            return null;
+        }
+
+        var refusal = node.Get<SubscriptionKeeper>().Pusher is { } pusher
+            ? pusher.Refuse(push.Target)
+            : "this node sends no webhooks";
+        if (refusal is not null)
+        {
+            return Problem.Malformed("push.url", refusal);
+        }
+
+        if (push.JoinHeaders(found?.Definition.Push, stored, out var headers) is { } fault)
+        {
+            return Refusals.OfInput(fault);
+        }
+
+        ShownKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
+        var keys = stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
+            ?? new PushSecrets(push.Key ?? ShownKey!, FormerKey: null, default, []);
+        secrets = (keys with { Headers = headers }).ToArray();
+        return null;
+    }
+}

@@ -1,0 +1,210 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Runs one request on a subscription, on the leader. It returns null to have the request tried again.
+/// </summary>
+internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription, CancellationToken cancellation);
+
+/// <summary>
+/// Handles requests about the status of subscriptions and their dead letters. They run on the leader, because only it
+/// has the current progress.
+/// </summary>
+internal static class SubscriptionRequests
+{
+    /// <summary>The maximum number of dead letters on a page.</summary>
+    public const int MostLetters = 1000;
+
+    /// <summary>Lists the subscriptions that the caller may see.</summary>
+    public static ValueTask ListAsync(RequestContext request) => LeaderPath.RunAsync(request, async (_, cancellation) =>
+    {
+        var keeper = request.Node.Get<SubscriptionKeeper>();
+        if (!await keeper.LeadsAsync(proves: true, cancellation))
+        {
+            return null;
+        }
+
+        var all = keeper.FindAll();
+        var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
+        var found = await Task.WhenAll(allowed.Select(one => StatusAsync(one, cancellation).AsTask()));
+        request.IsFresh = found.All(static one => one is not null) && await keeper.LeadsAsync(false, cancellation);
+        var items = found.Select(static one => one!.Status).OrderBy(static one => one.Name, StringComparer.Ordinal);
+        return request.IsFresh ? new SubscriptionsListed([.. items]) : null;
+    });
+
+    public static ValueTask ShowAsync(RequestContext request, string name) => RunAsync(
+        request,
+        name,
+        async (found, cancellation) => await StatusAsync(found, cancellation),
+        proves: true,
+        isReadOnly: true);
+
+    public static ValueTask PauseAsync(RequestContext request, string name) => RunAsync(
+        request,
+        name,
+        (found, cancellation) =>
+        {
+            found.Change(static ledger => ledger.PauseFor("it was paused on request"));
+            return SaveAsync(request, found, cancellation);
+        },
+        proves: true);
+
+    public static ValueTask ResumeAsync(RequestContext request, string name) => RunAsync(
+        request,
+        name,
+        async (found, cancellation) =>
+        {
+            if (await StatusAsync(found, cancellation) is { Status: { State: SubscriptionState.Lost } lost })
+            {
+                return new Result.Refused(SubscriptionChecks.Lost(lost));
+            }
+
+            using (var rows = request.Node.Store.Read())
+            {
+                if (found.FindFault(rows) is { } fault)
+                {
+                    return new Result.Refused(new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}"));
+                }
+            }
+
+            found.Change(static ledger => ledger.Resume());
+            return await SaveAsync(request, found, cancellation);
+        },
+        proves: true);
+
+    /// <summary>Delivers the dead letters again.</summary>
+    public static ValueTask ReplayLettersAsync(RequestContext request, string name, ReadOnlyMemory<byte> body) =>
+        RunAsync(
+            request,
+            name,
+            async (found, cancellation) => await found.ReplayLettersAsync(cancellation) switch
+            {
+                true => await SaveAsync(request, found, cancellation),
+                false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
+                null => null,
+            },
+            body);
+
+    public static ValueTask DiscardLettersAsync(RequestContext request, string name) => RunAsync(
+        request,
+        name,
+        async (found, cancellation) =>
+        {
+            request.MayBeDone = true;
+            return await found.DiscardLettersAsync(cancellation) ? await StatusAsync(found, cancellation) : null;
+        });
+
+    /// <summary>Lists a page of dead letters.</summary>
+    public static async ValueTask ListLettersAsync(RequestContext request, string name, string? after, int most)
+    {
+        Reservation? memory = null;
+        try
+        {
+            await RunAsync(request, name, (found, _) => new(Read(found)), proves: true, isReadOnly: true);
+        }
+        finally
+        {
+            memory?.Dispose();
+        }
+
+        Result Read(Subscription found)
+        {
+            var from = default(EventPlace);
+            return after is not null && found.Ids.Read(after, out from) is { } wrong
+                ? new Result.Refused(Problem.Malformed("after", $"after {wrong}"))
+                : ReadLetters(request.Node, found, from.Next, most, memory ??= found.ReserveForLetters());
+        }
+    }
+
+    /// <summary>On the leader: finds a subscription, checks the caller's access to it, and runs a step on it.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="name">The subscription.</param>
+    /// <param name="step">What to do with the subscription.</param>
+    /// <param name="body">The request's body, for the leader.</param>
+    /// <param name="proves">
+    /// Whether the leader first confirms its leadership. A step that saves needs no separate confirmation.
+    /// </param>
+    /// <param name="isReadOnly">
+    /// Whether the step only reads the subscription, which every reader of its rows may do.
+    /// </param>
+    public static ValueTask RunAsync(
+        RequestContext request,
+        string name,
+        SubscriptionStep step,
+        ReadOnlyMemory<byte> body = default,
+        bool proves = false,
+        bool isReadOnly = false)
+    {
+        var keeper = request.Node.Get<SubscriptionKeeper>();
+        return LeaderPath.RunAsync(request, DecideAsync, body);
+
+        async ValueTask<Result?> DecideAsync(RequestContext asked, CancellationToken cancellation)
+        {
+            if (!await keeper.LeadsAsync(proves, cancellation) || !keeper.TryFind(name, out var found))
+            {
+                return null;
+            }
+
+            var refusal = found is null ? SubscriptionChecks.Absent(name) : Authorize(asked.Caller, found, isReadOnly);
+            var result = refusal is null ? await step(found!, cancellation) : new Result.Refused(refusal);
+            // A deposed leader may have stale state, so it confirms its leadership before it rejects a request.
+            var needsProof = result is Result.Refused && !proves;
+            asked.IsFresh = (proves || needsProof) && result is not null;
+            return !needsProof || await keeper.LeadsAsync(proves: true, cancellation) ? result : null;
+        }
+    }
+
+    /// <summary>Checks a caller's access to a subscription.</summary>
+    public static Problem? Authorize(Caller? caller, Subscription found, bool isReadOnly) =>
+        SubscriptionChecks.Authorize(caller, found.Definition)
+        ?? (isReadOnly ? null : SubscriptionChecks.AuthorizeUse(caller, found.Name, found.Definition, found.Owner));
+
+    private static Result.Refused Overloaded(string detail) =>
+        new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
+
+    /// <summary>
+    /// Returns the status after saving its position, so that no election rolls the reported position back.
+    /// </summary>
+    private static async ValueTask<SubscriptionFound?> StatusAsync(
+        Subscription subscription, CancellationToken cancellation)
+    {
+        await subscription.CatchUpAsync(cancellation);
+        var status = subscription.Survey();
+        return await subscription.SaveAsync(cancellation, savesReach: true) ? new(status) : null;
+    }
+
+    private static async ValueTask<Result?> SaveAsync(
+        RequestContext request, Subscription subscription, CancellationToken cancellation)
+    {
+        request.MayBeDone = true;
+        return await StatusAsync(subscription, cancellation);
+    }
+
+    private static Result ReadLetters(
+        NodeServices node, Subscription found, EventPlace from, int most, Reservation memory)
+    {
+        var (name, ids) = (found.Name, found.Ids);
+        using var rows = node.Store.Read();
+        using var renderer = new EventRenderer(name, ids, rows, node.Definitions, memory);
+        var items = new List<(string Id, DeadLetter Letter, byte[] Event)>();
+        foreach (var letter in DeadLetters.Read(rows, name, from))
+        {
+            var isFull = items.Count == most || renderer.Bytes >= Subscription.BatchBytes;
+            if (!isFull && renderer.Render(letter) is { } json)
+            {
+                items.Add((ids.Of(letter.Place()), letter, json));
+            }
+            else if (isFull || renderer.Denied > 0)
+            {
+                return items.Count > 0
+                    ? new LettersListed(items, Next: items[^1].Id)
+                    : Overloaded("events on their way take all the memory for them");
+            }
+        }
+
+        return new LettersListed(items, Next: null);
+    }
+}

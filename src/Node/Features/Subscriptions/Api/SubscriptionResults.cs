@@ -1,0 +1,32 @@
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>A subscription has the requested definition.</summary>
+internal sealed record SubscriptionDefined(long Revision, string Name, Row Row) : Result
+{
+    public bool IsNew { get; init; }
+
+    /// <summary>Its secret; null unless this request generated it.</summary>
+    public string? Secret { get; init; }
+}
+
+/// <summary>The status of a subscription.</summary>
+internal sealed record SubscriptionFound(SubscriptionStatus Status) : Result;
+
+/// <summary>The status of each of the caller's subscriptions.</summary>
+internal sealed record SubscriptionsListed(IReadOnlyList<SubscriptionStatus> Items) : Result;
+
+/// <summary>A worker has claimed events for a time; the delivery is null if there were none.</summary>
+internal sealed record EventsTaken(Delivery? Delivery, TimeSpan Until, bool IsPaused) : Result;
+
+/// <summary>
+/// A claim was settled, or extended by <paramref name="Until"/>. <paramref name="Open"/> is the number of events that
+/// it still covers.
+/// </summary>
+internal sealed record ClaimKept(long Claim, int Open, TimeSpan? Until) : Result;
+
+/// <summary>A page of dead letters, each with its event's JSON.</summary>
+internal sealed record LettersListed(
+    IReadOnlyList<(string Id, DeadLetter Letter, byte[] Event)> Items, string? Next) : Result;

@@ -1,0 +1,178 @@
+using System.Text;
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// The base of writes that change a subscription's row. The row's new revision invalidates any progress that the leader
+/// is about to save under the old one.
+/// </summary>
+/// <param name="name">The subscription.</param>
+internal abstract class SubscriptionWrite(string name) : Write
+{
+    protected string Name => name;
+
+    /// <summary>The secret that was generated for the response; null for none.</summary>
+    protected byte[]? ShownKey { get; set; }
+
+    private byte[] Key => Encoding.UTF8.GetBytes(name);
+
+    /// <inheritdoc/>
+    /// <remarks>Access to the stored subscription is checked on the leader, against the row that is replaced.</remarks>
+    public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Read);
+
+    /// <inheritdoc/>
+    public sealed override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        var found = SubscriptionRow.Find(rows, name);
+        List<Operation> operations = [];
+        ShownKey = null;
+        var refusal = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
+        refusal ??= Decide(request, rows, found, operations);
+
+        // Any caller that may see it may send its definition again unchanged, as programs do when they start.
+        if (found is not null && operations.Count > 0)
+        {
+            var owner = SubscriptionOwner.Read(rows, name);
+            refusal ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, found.Definition, owner);
+        }
+
+        if (refusal is not null)
+        {
+            return Plan.Refuse(refusal);
+        }
+
+        // If the row has changed meanwhile, the progress operation fails, and the write is prepared again.
+        var unchanged = new Operation.SaveProgress(
+            name, ProgressPart.None, default, Definition: found?.Row.Revision ?? 0);
+        return Plan.Propose(EntryCodec.EncodeTransaction(
+            Transaction.Of([unchanged, .. operations, new Operation.Get(SystemTables.Subscriptions, Key)])));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        // Makes the leader serve the subscription immediately, rather than at its next poll.
+        _ = request.Node.Get<SubscriptionKeeper>().TryFind(name, out _);
+        return outcome switch
+        {
+            Outcome.Transacted { Results: [_, OperationResult.Deleted, ..] } => new Result.Deleted(outcome.Revision),
+            Outcome.Transacted { Results: [_, var first, ..] and [.., OperationResult.Got { Row: { } row }] } =>
+                new SubscriptionDefined(outcome.Revision, name, row)
+                {
+                    IsNew = first is OperationResult.Written { Version: 1 },
+                    Secret = ShownKey is null || request.IsReplayed ? null : PushSecrets.Show(ShownKey),
+                },
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
+    }
+
+    /// <summary>Adds the write's operations. The one on the subscription's row must come first.</summary>
+    /// <returns>The error; null if the write is valid.</returns>
+    protected abstract Problem? Decide(
+        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations);
+
+    protected Operation Define(ReadOnlyMemory<byte> json) =>
+        new Operation.Put(SystemTables.Subscriptions, Key, json, SystemTables.ContentType);
+
+    protected Operation Remove() => new Operation.Delete(SystemTables.Subscriptions, Key);
+
+    /// <summary>Replaces one of the subscription's records, whatever revision its row has.</summary>
+    protected Operation Save(ProgressPart part, byte[]? content) =>
+        new Operation.SaveProgress(name, part, content, Definition: Operation.SaveProgress.AnyDefinition);
+
+    /// <summary>Whether every member knows the rows of <see cref="SystemTables.SubscriptionInfo"/>.</summary>
+    protected static bool StoresInfo(RequestContext request) =>
+        request.Node.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo;
+
+    /// <summary>
+    /// The operations that start the subscription at a revision: 0 for all rows first, or null for the next change.
+    /// </summary>
+    protected IEnumerable<Operation> Begin(RequestContext request, long? from, SubscriptionProgress? before)
+    {
+        var start = new SubscriptionStart(from);
+        var progress = start.ToProgress(before?.Cluster ?? request.Node.History.ClusterId) with
+        {
+            Pause = before?.Pause,
+            LastClaim = before?.LastClaim ?? 0,
+        };
+        yield return Save(ProgressPart.Position, progress.ToArray());
+        if (StoresInfo(request))
+        {
+            var key = SubscriptionStart.KeyOf(name);
+            yield return new Operation.Put(
+                SystemTables.SubscriptionInfo, key, start.ToArray(), SystemTables.ContentType);
+        }
+    }
+}
+
+/// <summary>Removes a subscription with its progress, its secrets and its dead letters.</summary>
+internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
+{
+    /// <inheritdoc/>
+    protected override Problem? Decide(
+        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+    {
+        operations.AddRange(
+            Remove(), Save(ProgressPart.Position, null), Save(ProgressPart.Secrets, null), DeadLetters.RemoveAll(Name));
+        if (StoresInfo(request))
+        {
+            operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name)));
+            operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionOwner.KeyOf(Name)));
+        }
+
+        return found is null ? SubscriptionChecks.Absent(Name) : null;
+    }
+}
+
+/// <summary>Restarts a subscription from a revision. A paused one stays paused.</summary>
+/// <param name="name">The subscription.</param>
+/// <param name="from">The first revision; 0 for all rows first; null for the next change.</param>
+internal sealed class SubscriptionReplay(string name, long? from) : SubscriptionWrite(name)
+{
+    /// <inheritdoc/>
+    public override bool FreesHistory => from is null or 0;
+
+    /// <inheritdoc/>
+    protected override Problem? Decide(
+        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+    {
+        if (found is null)
+        {
+            return SubscriptionChecks.Absent(Name);
+        }
+
+        operations.Add(Define(found.Row.Value));
+        operations.AddRange(Begin(request, from, found.ReadProgress(rows)));
+        return SubscriptionChecks.CheckFrom(rows, from);
+    }
+}
+
+/// <summary>Replaces the signing secret of a webhook.</summary>
+/// <param name="name">The subscription.</param>
+/// <param name="key">The key that the caller supplies; null to generate one.</param>
+internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite(name)
+{
+    /// <inheritdoc/>
+    protected override Problem? Decide(
+        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+    {
+        if (found is null)
+        {
+            return SubscriptionChecks.Absent(Name);
+        }
+
+        if (PushSecrets.Read(rows, Name) is not { } secrets)
+        {
+            return new Problem(ProblemCode.Conflict, $"subscription '{Name}' has no secret: only a push has one");
+        }
+
+        ShownKey = key is null ? PushSecrets.NewKey() : null;
+        var next = secrets.With(key ?? ShownKey!, request.Node.Time.GetUtcNow(), request.Node.Consensus.StateVersion);
+        operations.AddRange(Define(found.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
+        return null;
+    }
+}

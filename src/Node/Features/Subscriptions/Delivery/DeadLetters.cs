@@ -1,0 +1,105 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>An event whose last attempt has failed.</summary>
+/// <param name="Revision">The revision of its change.</param>
+/// <param name="Position">Its position there.</param>
+/// <param name="Time">The time of the change, in microseconds since 1970 (UTC).</param>
+/// <param name="Lane">Its lane. Events of one lane are delivered in order.</param>
+/// <param name="Bytes">The length of its change's JSON.</param>
+/// <param name="At">When it became a dead letter.</param>
+/// <param name="Attempts">How many attempts have failed.</param>
+/// <param name="Why">Why the last attempt failed.</param>
+internal sealed record DeadLetter(
+    long Revision, long Position, long Time, ulong Lane, int Bytes, DateTimeOffset At, int Attempts, string Why)
+{
+    public EventPlace Place() => new(Revision, Position);
+
+    public EventFacts Facts() => new(Time, Op: "", Table: "", Key: [], Site: null, Lane);
+}
+
+/// <summary>
+/// Reads and writes the rows of <see cref="SystemTables.Dead"/>. A dead letter has one row for its metadata, and its
+/// change in further rows.
+/// </summary>
+internal static class DeadLetters
+{
+    /// <summary>With this many letters, a subscription pauses.</summary>
+    public const int Most = 10_000;
+
+    /// <summary>With this many bytes of letters, it pauses too.</summary>
+    public const long MostBytes = 256L << 20;
+
+    /// <summary>The longest piece of a change.</summary>
+    public const int PieceBytes = 1 << 20;
+
+    /// <summary>A subscription's letters in the order of their changes.</summary>
+    /// <param name="rows">A view.</param>
+    /// <param name="name">The subscription.</param>
+    /// <param name="from">The first event to include.</param>
+    public static IEnumerable<DeadLetter> Read(IRowReader rows, string name, EventPlace from = default)
+    {
+        var keys = RangeOf($"{name}/letters/") with { Start = LetterKey(name, from) };
+        return rows.Range(SystemTables.Dead, keys, rows.Position.Revision)
+            .Select(static row => JsonSerializer.Deserialize(row.Value.Span, SubscriptionJson.Default.DeadLetter)!);
+    }
+
+    /// <summary>The letter of an event; null when it has none.</summary>
+    public static DeadLetter? Find(IRowReader rows, string name, EventPlace place) =>
+        rows.Get(SystemTables.Dead, LetterKey(name, place), rows.Position.Revision) is { } row
+            ? JsonSerializer.Deserialize(row.Value.Span, SubscriptionJson.Default.DeadLetter)
+            : null;
+
+    /// <summary>Copies a letter's change.</summary>
+    public static void ReadChange(IRowReader rows, string name, EventPlace place, IBufferWriter<byte> output)
+    {
+        foreach (var piece in rows.Range(SystemTables.Dead, RangeOf(PiecesOf(name, place)), rows.Position.Revision))
+        {
+            output.Write(piece.Value.Span);
+        }
+    }
+
+    /// <summary>The operations that write a letter's change. They come before <see cref="Write"/>.</summary>
+    public static IEnumerable<Operation.Put> WriteChange(string name, EventPlace place, byte[] change)
+    {
+        for (var at = 0; at < change.Length; at += PieceBytes)
+        {
+            var key = Encoding.UTF8.GetBytes($"{PiecesOf(name, place)}{at / PieceBytes:D4}");
+            var piece = change.AsMemory(at, Math.Min(PieceBytes, change.Length - at));
+            yield return new Operation.Put(SystemTables.Dead, key, piece, ContentType: null);
+        }
+    }
+
+    public static Operation Write(string name, DeadLetter letter) => new Operation.Put(
+        SystemTables.Dead,
+        LetterKey(name, letter.Place()),
+        JsonSerializer.SerializeToUtf8Bytes(letter, SubscriptionJson.Default.DeadLetter),
+        SystemTables.ContentType);
+
+    public static Operation[] Remove(string name, EventPlace place) =>
+        [new Operation.Delete(SystemTables.Dead, LetterKey(name, place)), RemoveRange(PiecesOf(name, place))];
+
+    public static Operation RemoveAll(string name) => RemoveRange($"{name}/");
+
+    private static Operation.DeleteRange RemoveRange(string prefix)
+    {
+        var keys = RangeOf(prefix);
+        return new Operation.DeleteRange(SystemTables.Dead, keys.Start, keys.End);
+    }
+
+    private static KeyRange RangeOf(string prefix) => KeyRange.Prefix(Encoding.UTF8.GetBytes(prefix));
+
+    private static byte[] LetterKey(string name, EventPlace place) =>
+        Encoding.UTF8.GetBytes($"{name}/letters/{Show(place)}");
+
+    private static string PiecesOf(string name, EventPlace place) => $"{name}/changes/{Show(place)}/";
+
+    private static string Show(EventPlace place) =>
+        string.Create(CultureInfo.InvariantCulture, $"{place.Revision:D19}-{place.Position:D12}");
+}

@@ -1,0 +1,184 @@
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>Receives the events that an <see cref="EventReader"/> finds.</summary>
+internal interface IEventSink
+{
+    /// <summary>Whether it has enough for now.</summary>
+    bool IsFull { get; }
+
+    /// <summary>The position of the first event that it needs.</summary>
+    EventPlace Wanted { get; }
+
+    /// <summary>Receives the next event.</summary>
+    void Add(EventPlace place, EventFacts facts);
+
+    /// <summary>Reports that there are no more events before a position.</summary>
+    void ReadUpTo(EventPlace place);
+}
+
+/// <summary>
+/// Reads a subscription's events in slices: first all rows, if the subscription starts with them, and then the changes.
+/// Not thread-safe.
+/// </summary>
+internal sealed class EventReader : IChangeReceiver, IDisposable
+{
+    private const int BytesInSlice = 4 << 20;
+    private const int CostOfRow = 512;
+
+    private readonly SubscriptionDefinition _definition;
+    private readonly IStateMachine _store;
+    private readonly IEventSink _sink;
+    private readonly EventSelector _selector;
+    private readonly ChangeCursor _cursor;
+    private readonly Func<IRowReader> _openView;
+    private IRowReader? _view;
+
+    // The last slice ended before a change that the filter can't evaluate. The subscription pauses until it is changed.
+    private bool _isBlocked;
+
+    // While the initial rows are read: the next row's position, and the remaining tables and keys.
+    private EventPlace? _row;
+    private Queue<string>? _tables;
+    private KeyRange _rest;
+
+    /// <param name="definition">The subscription.</param>
+    /// <param name="saved">Its saved progress.</param>
+    /// <param name="node">The node's changes and definitions.</param>
+    /// <param name="sink">Receives the events.</param>
+    /// <param name="wake">Called when there may be more.</param>
+    public EventReader(
+        SubscriptionDefinition definition, SubscriptionProgress saved, SubscriptionServices node, IEventSink sink,
+        Action wake)
+    {
+        var hub = node.Hub;
+        (_definition, _store, _sink) = (definition, hub.Store, sink);
+        _selector = new EventSelector(definition, node.Tables);
+        _openView = () => _view ??= _store.Read();
+        _rest = KeyRange.Prefix(definition.PrefixBytes());
+        _row = saved.Next == saved.RowsAt ? new EventPlace(saved.RowsAt, 0) : null;
+        var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
+        _cursor = new ChangeCursor(hub, filter, _row is null ? saved.Next : saved.Next + 1, wake: wake)
+        {
+            // An event's position counts the rows of a removed range that come before the prefix, too.
+            Keys = _rest with { Start = default },
+        };
+    }
+
+    /// <summary>The first revision that was not read to its end.</summary>
+    public long Next => _row?.Revision ?? _cursor.Next;
+
+    bool IChangeReceiver.IsFull => _sink.IsFull;
+
+    bool IChangeReceiver.LacksRoom => _isBlocked;
+
+    /// <summary>Reads a slice.</summary>
+    /// <param name="awaited">A revision that must be read now, even if the hub has not reached it yet.</param>
+    /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
+    /// <returns>Whether more can be read at once.</returns>
+    public async ValueTask<bool> ReadAsync(long awaited, CancellationToken cancellation)
+    {
+        try
+        {
+            _isBlocked = false;
+            _row = _sink.Wanted.Revision > _row?.Revision ? null : _row;
+            return _row is null ? await ReadChangesAsync(awaited, cancellation) : ReadRows(_openView());
+        }
+        finally
+        {
+            _view?.Dispose();
+            _view = null;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _cursor.Dispose();
+
+    bool IChangeReceiver.Take(IChangeWalk change)
+    {
+        var place = new EventPlace(change.Revision, _cursor.Position);
+        if (place < _sink.Wanted)
+        {
+            return !_sink.IsFull;
+        }
+
+        var judgedAt = change.Kind == ChangeOperation.Delete ? change.Revision - 1 : change.Revision;
+        _isBlocked = !_selector.CanJudge(_openView, judgedAt);
+        if (_isBlocked)
+        {
+            return false;
+        }
+
+        if (_selector.Select(change, _openView) is { } facts)
+        {
+            _sink.Add(place, facts);
+        }
+
+        return !_sink.IsFull;
+    }
+
+    void IChangeReceiver.EndTransaction()
+    {
+    }
+
+    private async ValueTask<bool> ReadChangesAsync(long awaited, CancellationToken cancellation)
+    {
+        if (_sink.Wanted.Revision is var wanted && wanted > _cursor.Next)
+        {
+            _cursor.MoveTo(wanted);
+        }
+
+        var step = await _cursor.ReadAsync(this, cancellation);
+        _sink.ReadUpTo(new EventPlace(_cursor.Next, _cursor.IsInside ? _cursor.Position + 1 : 0));
+        if (step == FeedStep.AtEnd && _cursor.Next <= awaited)
+        {
+            _cursor.MoveTo(_cursor.Next);
+            return true;
+        }
+
+        return step == FeedStep.More && !_isBlocked;
+    }
+
+    private bool ReadRows(IRowReader view)
+    {
+        var revision = _row!.Value.Revision;
+        if (revision == 0 || revision < view.OldestRevision || !_selector.CanJudge(_openView, revision))
+        {
+            return false;
+        }
+
+        _tables ??= new(
+            _definition.Table is { } one ? [one] : view.Tables().Where(name => !SystemTables.IsSystem(name)));
+        var (time, left) = (ChangeTimes.Of(view, revision), (long)BytesInSlice);
+        while (_tables.TryPeek(out var table))
+        {
+            foreach (var row in view.Range(table, _rest, revision))
+            {
+                var place = _row.Value;
+                if (place >= _sink.Wanted && _selector.Select(view, table, row, revision, time) is { } facts)
+                {
+                    _sink.Add(place, facts);
+                }
+
+                _row = place.Next;
+                left -= CostOfRow + row.Key.Length + row.Value.Length;
+                if (left <= 0 || _sink.IsFull)
+                {
+                    _rest = _rest with { Start = (byte[])[.. row.Key.Span, 0] };
+                    _sink.ReadUpTo(place.Next);
+                    return true;
+                }
+            }
+
+            _ = _tables.Dequeue();
+            _rest = KeyRange.Prefix(_definition.PrefixBytes());
+        }
+
+        _row = null;
+        _sink.ReadUpTo(new EventPlace(revision + 1, 0));
+        return true;
+    }
+}

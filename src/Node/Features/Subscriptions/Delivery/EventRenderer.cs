@@ -1,0 +1,199 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Renders the JSON of events from the history, or from dead letters. It returns null for an event that was compacted,
+/// and for one that gets no memory. Not thread-safe.
+/// </summary>
+/// <param name="name">The subscription.</param>
+/// <param name="ids">Makes their ids.</param>
+/// <param name="rows">The view to read in.</param>
+/// <param name="tables">The node's definitions.</param>
+/// <param name="memory">The reservation, which grows with all that is rendered.</param>
+internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, Definitions tables, Reservation memory)
+    : IDisposable
+{
+    /// <summary>
+    /// Events up to this total length need no reservation, because their request takes about as much.
+    /// </summary>
+    private const int Tiny = 8 << 10;
+
+    /// <summary>An event is in memory by itself, and again in the body of a push or in an entry.</summary>
+    private const int Copies = 2;
+
+    /// <summary>JSON takes so many bytes for a control character.</summary>
+    private const int MaximumGrowth = 6;
+
+    /// <summary>A longer change is measured first: a buffer that grows would take several times its length.</summary>
+    private const int Short = 64 << 10;
+
+    private readonly ChangeJson _json = new();
+    private readonly ArrayBufferWriter<byte> _short = new();
+    private readonly RowShaper _shaper = new(tables);
+
+    /// <summary>The total length of all that it has rendered.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>The reservation that the last event needed and did not get; 0 when it got it.</summary>
+    public long Denied { get; private set; }
+
+    /// <summary>Whether a view has a revision, and the rows as they were before it.</summary>
+    public static bool Has(IRowReader rows, long revision) =>
+        revision > 0 && Math.Max(1, revision - 1) >= rows.OldestRevision;
+
+    /// <summary>A change in the feed's format.</summary>
+    public byte[]? ChangeOf(PendingEvent pending) => Compose("{", pending);
+
+    /// <summary>An event for its next attempt.</summary>
+    public DeliveredEvent? Render(PendingEvent pending)
+    {
+        var (place, attempt, facts) = (pending.Place, pending.Attempts + 1, pending.Facts!);
+        if (Compose(HeadOf(place, facts.Time, attempt), pending) is not { } json)
+        {
+            return null;
+        }
+
+        facts = pending.IsLetter ? Complete(facts, EventParts.Read(json)) : facts;
+        var at = UnixTime.FromMicroseconds(facts.Time);
+        return new DeliveredEvent(ids.Of(place), place.Revision, at, facts.Op, facts.Table, facts.Key, attempt, json);
+    }
+
+    /// <summary>A dead letter's event, as its last attempt had it.</summary>
+    public byte[]? Render(DeadLetter letter) => Compose(HeadOf(letter.Place(), letter.Time, letter.Attempts), letter);
+
+    /// <inheritdoc/>
+    public void Dispose() => _json.Dispose();
+
+    /// <summary>
+    /// Fills in the row's table and key, which a dead letter has only in its change, because a key may be long.
+    /// </summary>
+    private static EventFacts Complete(EventFacts facts, EventParts parts) => facts with
+    {
+        Op = Encoding.UTF8.GetString(parts.Operation),
+        Table = EventParts.TextOf(parts.Table),
+        Key = parts.Key64.IsEmpty
+            ? Encoding.UTF8.GetBytes(EventParts.TextOf(parts.Key))
+            : JsonElement.Parse(parts.Key64).GetBytesFromBase64(),
+    };
+
+    /// <summary>The event's own fields, which come before those of its change.</summary>
+    private string HeadOf(EventPlace place, long time, int attempt)
+    {
+        var at = UnixTime.FromMicroseconds(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{{\"id\":\"{ids.Of(place)}\",\"revision\":{place.Revision},\"at\":\"{at}\",\"attempt\":{attempt},");
+    }
+
+    private byte[]? Compose(string head, PendingEvent pending)
+    {
+        var (facts, revision) = (pending.Facts!, pending.Place.Revision);
+        if (pending.IsLetter)
+        {
+            return DeadLetters.Find(rows, name, pending.Place) is { } letter ? Compose(head, letter) : null;
+        }
+
+        if (!Has(rows, revision))
+        {
+            return null;
+        }
+
+        var before = facts.Op is "update" or "delete" ? rows.Get(facts.Table, facts.Key, revision - 1) : null;
+        var after = facts.Op is "delete" ? null : rows.Get(facts.Table, facts.Key, revision);
+        var (op, table) = (Encoding.UTF8.GetBytes(facts.Op), Encoding.UTF8.GetBytes(facts.Table));
+        before = _shaper.Shape(rows, table, revision, before);
+        after = _shaper.Shape(rows, table, revision, after);
+        return Compose(
+            head,
+            facts.Key.Length + (before?.Value.Length ?? 0) + (after?.Value.Length ?? 0),
+            output => _json.WriteChange(output, op, table, facts.Key, (before, after), facts.Site));
+    }
+
+    private byte[]? Compose(string head, DeadLetter letter) =>
+        Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.Place(), output));
+
+    /// <param name="head">The text that replaces the change's opening brace.</param>
+    /// <param name="stored">The stored length of the change's key and rows.</param>
+    /// <param name="write">Writes the change.</param>
+    private byte[]? Compose(string head, int stored, Action<IBufferWriter<byte>> write)
+    {
+        if (!TryReserve(stored))
+        {
+            return null;
+        }
+
+        var (json, start) = (Array.Empty<byte>(), head.Length - 1);
+        if (stored <= Short)
+        {
+            _short.ResetWrittenCount();
+            write(_short);
+            json = new byte[start + _short.WrittenCount];
+            _short.WrittenSpan.CopyTo(json.AsSpan(start));
+        }
+        else
+        {
+            var measured = new PieceWriter(target: null, start);
+            write(measured);
+            json = new byte[measured.End];
+            write(new PieceWriter(json, start));
+        }
+
+        Bytes += json.Length;
+        memory.Resize(CostOf(Bytes));
+        if (json.Length == start)
+        {
+            return null;
+        }
+
+        _ = Encoding.ASCII.GetBytes(head, json);
+        return json;
+    }
+
+    /// <summary>Reserves memory for the longest event that rows of this length can become.</summary>
+    private bool TryReserve(long stored)
+    {
+        // The first event must get through on any node. Further ones only make the batch longer.
+        var cost = CostOf(Bytes + (MaximumGrowth * stored));
+        var admission = Bytes == 0 ? Admission.OrAlone : Admission.Strict;
+        Denied = Bytes + stored <= Tiny || memory.TryResize(cost, admission) ? 0 : cost;
+        return Denied == 0;
+    }
+
+    /// <summary>
+    /// A reservation is capped at the pool's size, so that a very long event does not overdraw other pools.
+    /// </summary>
+    private long CostOf(long bytes) => bytes <= Tiny ? 0 : Math.Min(Copies * bytes, memory.Pool.Maximum);
+
+    /// <summary>Copies each piece to its offset in an array. Without an array it only counts.</summary>
+    private sealed class PieceWriter(byte[]? target, int start) : IBufferWriter<byte>
+    {
+        private byte[] _piece = new byte[Short];
+
+        public int End { get; private set; } = start;
+
+        public void Advance(int count)
+        {
+            if (target is not null)
+            {
+                _piece.AsSpan(0, count).CopyTo(target.AsSpan(End));
+            }
+
+            End += count;
+        }
+
+        public Memory<byte> GetMemory(int sizeHint = 0) =>
+            _piece = sizeHint > _piece.Length ? new byte[sizeHint] : _piece;
+
+        public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+    }
+}

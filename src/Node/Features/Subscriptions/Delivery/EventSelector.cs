@@ -1,0 +1,178 @@
+using System.Globalization;
+using System.IO.Hashing;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Decides which changes are events of a subscription, and assigns each event its lane. Events of one lane are
+/// delivered in order. Not thread-safe.
+/// </summary>
+/// <param name="definition">The subscription.</param>
+/// <param name="tables">The node's definitions.</param>
+internal sealed class EventSelector(SubscriptionDefinition definition, Definitions tables)
+{
+    private readonly byte[] _table = Encoding.UTF8.GetBytes(definition.Table ?? "");
+    private readonly byte[][] _changed = [.. definition.Changed.Select(Encoding.UTF8.GetBytes)];
+    private readonly byte[]? _by = definition.By is null ? null : Encoding.UTF8.GetBytes(definition.By);
+    private string _lastTable = "";
+    private string? _ownSite;
+
+    // The filter is bound to the table's definition at the change's time, so every leader selects the same events.
+    private (long At, long Revision) _bound = (-1, -1);
+    private RowFilter? _filter;
+    private RowShape? _shape;
+    private bool _fits = true;
+
+    private bool ReadsRows => !definition.Where.IsEmpty || _changed.Length > 0 || _by is not null;
+
+    /// <summary>
+    /// Whether the filter can evaluate the rows of a revision. It can't when the table had lost a column that the
+    /// subscription names, and still lacks it: the filter would then drop every event.
+    /// </summary>
+    public bool CanJudge(Func<IRowReader> view, long revision)
+    {
+        if (!ReadsRows)
+        {
+            return true;
+        }
+
+        var rows = view();
+        Bind(rows, revision);
+        return _fits
+            || tables.Find(rows, definition.Table!, rows.Position.Revision) is not { } now
+            || definition.CheckColumns(now.Definition) is null;
+    }
+
+    /// <summary>The event for the iterator's current change; null when the change is filtered out.</summary>
+    /// <param name="change">The iterator.</param>
+    /// <param name="rows">Returns a view that is not older than the iterator's.</param>
+    public EventFacts? Select(IChangeWalk change, Func<IRowReader> rows)
+    {
+        if (change.Table[0] == '$')
+        {
+            return null;
+        }
+
+        var site = change.ReadSite();
+        if (site is not null && !definition.IsOfAnySite && site != (_ownSite ??= OwnSite.Read(rows())?.Name))
+        {
+            return null;
+        }
+
+        var lane = (ulong?)LaneOf(change.Table, change.Key);
+        if (ReadsRows)
+        {
+            var isDelete = change.Kind == ChangeOperation.Delete;
+            var row = isDelete ? change.ReadBefore() : change.ReadAfter();
+            var former = change.Kind == ChangeOperation.Update && _changed.Length > 0 ? change.ReadBefore() : null;
+            Bind(rows(), isDelete ? change.Revision - 1 : change.Revision);
+            lane = Judge(row, former, lane!.Value);
+        }
+
+        _lastTable = Ascii.Equals(change.Table, _lastTable) ? _lastTable : Encoding.UTF8.GetString(change.Table);
+        var op = SubscriptionDefinition.NameOf(change.Kind);
+        return lane is null
+            ? null
+            : new EventFacts(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value);
+    }
+
+    /// <summary>The event for a row's state at a revision; null when the row is filtered out.</summary>
+    public EventFacts? Select(IRowReader rows, string table, Row row, long revision, long time)
+    {
+        var lane = (ulong?)LaneOf(Encoding.UTF8.GetBytes(table), row.Key.Span);
+        if (ReadsRows)
+        {
+            Bind(rows, revision);
+            lane = Judge(row, former: null, lane!.Value);
+        }
+
+        return lane is null
+            ? null
+            : new EventFacts(time, EventFacts.Snapshot, table, row.Key.ToArray(), null, lane.Value);
+    }
+
+    private ulong LaneOf(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
+        definition.IsTotal ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
+
+    /// <returns>The event's lane; null when the filters leave it out.</returns>
+    private ulong? Judge(Row? row, Row? former, ulong laneOfKey)
+    {
+        if (row is null)
+        {
+            // The history is gone. The event stays, so that the subscription reports the loss.
+            return laneOfKey;
+        }
+
+        try
+        {
+            var shown = _shape!.Apply(row.Value);
+            if (!_filter!.Accepts(shown) || (former is not null && !Differ(_shape.Apply(former.Value), shown)))
+            {
+                return null;
+            }
+
+            var order = _by is null ? "null"u8 : RowFilter.Member(shown, _by).Span;
+            return order.SequenceEqual("null"u8) ? laneOfKey : LaneOfValue(order);
+        }
+        catch (Exception unreadable) when (unreadable is JsonException or InvalidOperationException)
+        {
+            // A row that no filter can read is delivered rather than dropped.
+            return laneOfKey;
+        }
+    }
+
+    /// <summary>Equal values share a lane, however their JSON is written: 7 and 7.0, or an escaped letter.</summary>
+    private static ulong LaneOfValue(ReadOnlySpan<byte> json)
+    {
+        string? plain = null;
+        if (json[0] == '"')
+        {
+            plain = json.Contains((byte)'\\') ? $"\"{Core.Changes.EventParts.TextOf(json)}\"" : null;
+        }
+        else if (decimal.TryParse(json, NumberStyles.Float, CultureInfo.InvariantCulture, out var exact))
+        {
+            plain = exact.ToString("0.############################", CultureInfo.InvariantCulture);
+        }
+        else if (double.TryParse(json, NumberStyles.Float, CultureInfo.InvariantCulture, out var huge))
+        {
+            plain = huge.ToString("R", CultureInfo.InvariantCulture);
+        }
+
+        return XxHash3.HashToUInt64(plain is null ? json : Encoding.UTF8.GetBytes(plain));
+    }
+
+    private bool Differ(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after) => _changed.Any(
+        column =>
+            !JsonValues.Holds(RowFilter.Member(before, column), Comparison.Equal, RowFilter.Member(after, column)));
+
+    private void Bind(IRowReader rows, long revision)
+    {
+        if (_bound.At == revision)
+        {
+            return;
+        }
+
+        // The cache has one definition of a table. Requesting an older one for each change would parse both again.
+        var at = Math.Max(revision, rows.OldestRevision);
+        var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
+        if (_bound.Revision != defined)
+        {
+            var table = tables.Find(rows, definition.Table!, at);
+            var (columns, wheres) = (table?.Definition ?? TableDefinition.Free, definition.Where.Select(Where.Parse));
+            _shape = new RowShape(columns);
+            _fits = definition.CheckColumns(columns) is null;
+            if (RowFilter.Bind(wheres!, columns, out _filter) is not null)
+            {
+                // The column came later, or had another type then: each row's own value decides.
+                _ = RowFilter.Bind(wheres!, TableDefinition.Free, out _filter);
+            }
+        }
+
+        _bound = (revision, defined);
+    }
+}

@@ -1,0 +1,58 @@
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Reads the change log a second time, for the <see cref="ParkedLanes"/> that have run empty. For one task.
+/// </summary>
+/// <param name="subscription">The subscription that has the lanes.</param>
+/// <param name="services">The node's services.</param>
+/// <param name="wake">Called when there may be more.</param>
+internal sealed class LaneRefill(Subscription subscription, SubscriptionServices services, Action wake)
+    : IEventSink, IDisposable
+{
+    private EventReader? _reader;
+
+    bool IEventSink.IsFull =>
+        subscription.Look(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
+
+    EventPlace IEventSink.Wanted => subscription.Look(static ledger => ledger.Window.Parked.Reached);
+
+    /// <summary>Reads a slice, if a lane needs one.</summary>
+    /// <param name="firstReader">The revision that the window's first reader has reached.</param>
+    /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
+    /// <returns>Whether more can be read at once.</returns>
+    public async ValueTask<bool> ReadAsync(long firstReader, CancellationToken cancellation)
+    {
+        if (!IsRefilling())
+        {
+            Dispose();
+            if (subscription.Look(static ledger => ledger.Window.BeginRefill()) is not { } from)
+            {
+                return false;
+            }
+
+            _reader = new EventReader(subscription.Definition, new SubscriptionProgress(0, from), services, this, wake);
+        }
+
+        // When this refill has ended, other lanes may wait for the next one.
+        return await _reader!.ReadAsync(awaited: firstReader - 1, cancellation) || !IsRefilling();
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _reader?.Dispose();
+        _reader = null;
+    }
+
+    void IEventSink.Add(EventPlace place, EventFacts facts) => subscription.Look(ledger =>
+    {
+        ledger.Window.Refill(place, facts);
+        return true;
+    });
+
+    void IEventSink.ReadUpTo(EventPlace place) => subscription.Change(ledger => ledger.Window.RefilledUpTo(place));
+
+    private bool IsRefilling() => subscription.Look(static ledger => ledger.Window.Parked.IsRefilling);
+}

@@ -1,0 +1,172 @@
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Keeps a subscription's events in order. Each key has a lane, a queue of its events. Only a lane's first event can be
+/// ready, and only while no event of the lane is claimed. Not thread-safe.
+/// </summary>
+internal sealed class Lanes
+{
+    private readonly Dictionary<ulong, Lane> _lanes = [];
+    private readonly SortedSet<PendingEvent> _ready = new(Comparer<PendingEvent>.Create(ByPlace));
+    private readonly SortedSet<PendingEvent> _delayed = new(Comparer<PendingEvent>.Create(ByDue));
+
+    /// <summary>How many events can be handed out now.</summary>
+    public int Ready => _ready.Count;
+
+    /// <summary>Puts an event at the end of its lane.</summary>
+    public void Add(PendingEvent pending)
+    {
+        if (!_lanes.TryGetValue(pending.Facts!.Lane, out var lane))
+        {
+            _lanes[pending.Facts.Lane] = lane = new Lane();
+        }
+
+        Withdraw(lane);
+        lane.Events.Enqueue(pending);
+        lane.Claimed += pending.Claim != 0 ? 1 : 0;
+        lane.Changes += pending.IsLetter ? 0 : 1;
+        Offer(pending.Facts.Lane, lane);
+    }
+
+    /// <summary>
+    /// Changes an event's claim and due time, or finishes it. All such changes must go through this method.
+    /// </summary>
+    public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
+    {
+        var lane = pending.Facts is { } facts ? _lanes[facts.Lane] : null;
+        if (lane is not null)
+        {
+            Withdraw(lane);
+            lane.Claimed += (claim != 0 ? 1 : 0) - (pending.Claim != 0 ? 1 : 0);
+            lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
+        }
+
+        (pending.Claim, pending.Due, pending.IsFinished) = (claim, due, isFinished);
+        if (lane is not null)
+        {
+            Offer(pending.Facts!.Lane, lane);
+        }
+    }
+
+    /// <summary>Turns a change into a replayed dead letter.</summary>
+    public void MakeLetter(PendingEvent pending)
+    {
+        pending.IsLetter = true;
+        _lanes[pending.Facts!.Lane].Changes--;
+    }
+
+    /// <summary>The number of a lane's events that are not dead letters.</summary>
+    public int ChangesOf(ulong lane) => _lanes.GetValueOrDefault(lane)?.Changes ?? 0;
+
+    /// <summary>The first event of an event's lane.</summary>
+    public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Facts!.Lane].Events.Peek();
+
+    /// <summary>
+    /// The lanes with changes behind a failed event, and those with more than <paramref name="longerThan"/> changes.
+    /// </summary>
+    public List<(ulong Lane, bool HasFailed)> Backlogs(int longerThan) =>
+    [
+        .. from lane in _lanes
+           let hasFailed = lane.Value.Events.Peek().HasFailed
+           where lane.Value.Changes > (hasFailed ? 1 : longerThan)
+           select (lane.Key, hasFailed),
+    ];
+
+    /// <summary>
+    /// Removes a lane's newest changes, as far as reading them again from the change log loses nothing.
+    /// </summary>
+    /// <param name="number">The lane.</param>
+    /// <param name="keep">How many changes stay at least; 1 or more.</param>
+    /// <returns>The removed ones, oldest first.</returns>
+    public List<PendingEvent> Trim(ulong number, int keep)
+    {
+        var lane = _lanes[number];
+        var changes = lane.Events.Where(static one => one is { IsFinished: false, IsLetter: false });
+        var removed = changes.Skip(keep).ToList();
+        removed.RemoveRange(0, removed.FindLastIndex(MustStay) + 1);
+        if (removed.Count > 0)
+        {
+            removed.ForEach(static one => one.IsFinished = true);
+            lane.Events = new Queue<PendingEvent>(lane.Events.Where(static one => !one.IsFinished));
+            lane.Changes -= removed.Count;
+        }
+
+        return removed;
+
+        static bool MustStay(PendingEvent one) =>
+            one.Claim != 0 || one.IsExpired || one.Due == PendingEvent.Never || one.Facts!.Op == EventFacts.Snapshot;
+    }
+
+    /// <summary>Makes the events ready that are due.</summary>
+    public void Advance(long now)
+    {
+        while (_delayed.Min is { } first && first.Due <= now)
+        {
+            Set(first, claim: 0, due: 0);
+        }
+    }
+
+    /// <summary>The oldest ready events, one of each lane.</summary>
+    public List<PendingEvent> ForWorker(int most) => _ready.Min is { GoesAlone: true } first
+        ? [first]
+        : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(most)];
+
+    /// <summary>The events of one request: one that has failed before, or several that have not.</summary>
+    public List<PendingEvent> ForRequest(int most)
+    {
+        if (_ready.Min is not { } first)
+        {
+            return [];
+        }
+
+        return !IsUntried(first) || most == 1
+            ? [first]
+            : [.. _ready.SelectMany(head => Untried(_lanes[head.Facts!.Lane])).Take(most)];
+    }
+
+    private static IEnumerable<PendingEvent> Untried(Lane lane) =>
+        lane.Events.Where(static one => !one.IsFinished).TakeWhile(IsUntried);
+
+    private static bool IsUntried(PendingEvent pending) =>
+        pending is { Attempts: 0, GoesAlone: false, Due: not PendingEvent.Never };
+
+    private static int ByPlace(PendingEvent one, PendingEvent other) => one.Place.CompareTo(other.Place);
+
+    private static int ByDue(PendingEvent one, PendingEvent other) =>
+        one.Due != other.Due ? one.Due.CompareTo(other.Due) : ByPlace(one, other);
+
+    private void Withdraw(Lane lane)
+    {
+        if (lane.Claimed == 0 && lane.Events.TryPeek(out var head))
+        {
+            _ = (head.Due == 0 ? _ready : _delayed).Remove(head);
+        }
+    }
+
+    private void Offer(ulong number, Lane lane)
+    {
+        while (lane.Events.TryPeek(out var finished) && finished.IsFinished)
+        {
+            _ = lane.Events.Dequeue();
+        }
+
+        if (!lane.Events.TryPeek(out var head))
+        {
+            _ = _lanes.Remove(number);
+        }
+        else if (lane.Claimed == 0)
+        {
+            _ = (head.Due == 0 ? _ready : _delayed).Add(head);
+        }
+    }
+
+    private sealed class Lane
+    {
+        public Queue<PendingEvent> Events { get; set; } = new(1);
+
+        public int Claimed { get; set; }
+
+        /// <summary>The number of its unfinished events that are not dead letters.</summary>
+        public int Changes { get; set; }
+    }
+}

@@ -1,0 +1,173 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <content>What follows from a failure: a retry, a pause of the receiver, or a dead letter.</content>
+internal sealed partial class Ledger
+{
+    /// <summary>The longest time that an event waits beyond its receiver's pause.</summary>
+    private static readonly TimeSpan _longestDeferral = TimeSpan.FromMinutes(5);
+
+    /// <summary>Applies the outcome of a push.</summary>
+    public void Report(long claim, DeliveryOutcome outcome)
+    {
+        var events = HeldBy(claim);
+        switch (outcome)
+        {
+            case DeliveryOutcome.Delivered:
+                events.ForEach(Succeed);
+                _backoff.OnSuccess();
+                break;
+            case DeliveryOutcome.Failed { IsRateLimit: true } limited:
+                var othersGotThrough = FailingSince == 0;
+                _backoff.OnRateLimit(Now, limited.RetryAfter);
+                events.ForEach(one => Defer(one, limited.Why, othersGotThrough));
+                break;
+            case DeliveryOutcome.Failed { RetryAfter: { } pause } failed:
+                events.ForEach(one => FailWithPause(one, failed.Why, pause, mayBeLast: events.Count == 1));
+                break;
+            case DeliveryOutcome.Failed failed:
+                events.ForEach(one => Fail(one, failed.Why, after: null, mayBeLast: events.Count == 1));
+                break;
+            case DeliveryOutcome.Gone gone:
+                Release(claim);
+                PauseFor(LastFailure = Shorten(gone.Why));
+                break;
+        }
+
+        if (outcome is DeliveryOutcome.Failed { IsOverload: true })
+        {
+            _backoff.OnOverload(Now);
+        }
+
+        _ = _claims.Remove(claim);
+    }
+
+    /// <summary>
+    /// Turns the old events of failing keys into dead letters. Otherwise their history would be dropped, and the
+    /// subscription would be lost for all keys.
+    /// </summary>
+    /// <param name="before">The time before which a change is old, in microseconds since 1970 (UTC).</param>
+    public void Expire(long before)
+    {
+        if (Pause is not null || !Window.IsLoaded)
+        {
+            return;
+        }
+
+        foreach (var pending in Window.Changes.TakeWhile(one => one.Facts!.Time < before))
+        {
+            var head = Window.Lanes.HeadOf(pending);
+            var isDying = pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
+            if (isDying || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
+            {
+                continue;
+            }
+
+            var cause = pending.Why ?? (pending == head ? "an attempt failed" : "it waited behind a failing event");
+            pending.Why = Shorten($"the hold ran out: {cause}");
+            pending.IsExpired = true;
+            MarkDying(pending);
+            Window.Touch(pending);
+            Version++;
+            if (!_definition.StopsOnFailure)
+            {
+                Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Delays an event after a rate limit, which is not the event's failure, so no attempt counts. But a receiver may
+    /// limit a single key. So an event that meets the limit again lets others go first, with growing delays while those
+    /// succeed.
+    /// </summary>
+    private void Defer(PendingEvent pending, string why, bool othersGotThrough)
+    {
+        NoteFailure(pending, why);
+        var pause = TimeSpan.FromMilliseconds(_backoff.Until - Now);
+        if (pending.Deferrals > 0)
+        {
+            pause += Backoff.Of(pending.Deferrals - 1, TimeSpan.FromSeconds(1), _longestDeferral);
+        }
+
+        pending.Deferrals += pending.Deferrals == 0 || othersGotThrough ? 1 : 0;
+        Delay(pending, pause);
+    }
+
+    /// <summary>
+    /// Handles a failure with <c>Retry-After</c>. It counts time instead of attempts, so that short pauses do not use
+    /// up in seconds a schedule that is meant to last days.
+    /// </summary>
+    private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool mayBeLast)
+    {
+        NoteFailure(pending, why);
+        pending.GoesAlone = true;
+        var schedule = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
+        if (mayBeLast && Now - pending.FirstFailure >= schedule)
+        {
+            pending.Attempts++;
+            GiveUp(pending);
+            return;
+        }
+
+        Delay(pending, pause);
+    }
+
+    private void Fail(PendingEvent pending, string why, TimeSpan? after, bool mayBeLast = true)
+    {
+        NoteFailure(pending, why);
+        pending.Attempts++;
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.Mutant.PassFailedEvent))
+        {
+            Window.Finish(pending);
+            return;
+        }
+#endif
+        // A failed batch does not show which event is bad, so each gets an attempt of its own.
+        var isSpent = pending.Attempts > _definition.Retries.Length;
+        pending.GoesAlone = isSpent && !mayBeLast;
+        if (isSpent && mayBeLast)
+        {
+            GiveUp(pending);
+            return;
+        }
+
+        // The jitter keeps events that failed together from coming back together.
+        var scheduled = _definition.Retries.ElementAtOrDefault(pending.Attempts - 1);
+        Delay(pending, after ?? scheduled * (1 + (RandomNumbers.Next(0, 1000) / 10_000.0)));
+    }
+
+    private void NoteFailure(PendingEvent pending, string why)
+    {
+        pending.FirstFailure ??= Now;
+        pending.Why = LastFailure = Shorten(why);
+        FailingSince = FailingSince > 0 ? FailingSince : Now;
+        Failed++;
+        Version++;
+    }
+
+    private void GiveUp(PendingEvent pending)
+    {
+        Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);
+        if (!_definition.StopsOnFailure)
+        {
+            MarkDying(pending);
+        }
+    }
+
+    private void MarkDying(PendingEvent pending)
+    {
+        // The set may have an older object for the same event, which the window has dropped and read again.
+        _ = _dying.Remove(pending);
+        _ = _dying.Add(pending);
+    }
+
+    private void Delay(PendingEvent pending, TimeSpan pause)
+    {
+        var milliseconds = (long)Math.Min(pause.TotalMilliseconds, LongestPause.TotalMilliseconds);
+        Window.Lanes.Set(pending, claim: 0, due: milliseconds > 0 ? Now + milliseconds : 0);
+    }
+}

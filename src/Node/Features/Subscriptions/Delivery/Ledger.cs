@@ -1,0 +1,332 @@
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>A worker's verdict on one claimed event.</summary>
+/// <param name="Place">The event.</param>
+/// <param name="IsDone">Whether it is finished. Otherwise its attempt has failed.</param>
+/// <param name="After">The pause before the next attempt; null for that of the schedule.</param>
+/// <param name="Why">Why it failed.</param>
+internal sealed record Verdict(EventPlace Place, bool IsDone, TimeSpan? After = null, string? Why = null)
+{
+    /// <summary>Whether the worker never started it. It is ready again at once, and no attempt counts.</summary>
+    public bool IsReleased { get; init; }
+}
+
+/// <summary>
+/// The delivery state of one subscription: which events are claimed by which worker or push, and what follows from a
+/// success or a failure. It does no I/O, and is not thread-safe.
+/// </summary>
+internal sealed partial class Ledger
+{
+    /// <summary>The longest pause that a worker or a receiver can ask for.</summary>
+    public static readonly TimeSpan LongestPause = TimeSpan.FromDays(30);
+
+    private const int LongestWhy = 500;
+
+    /// <summary>For this long after a worker's request, the subscription counts as having workers.</summary>
+    private static readonly TimeSpan _workerTimeout = TimeSpan.FromMinutes(1);
+
+    private readonly SubscriptionDefinition _definition;
+    private readonly TimeProvider _time;
+    private readonly ulong _cluster;
+    private readonly long _rowsAt;
+    private readonly Dictionary<long, Holding> _claims = [];
+    private readonly ReceiverBackoff _backoff = new();
+    private long _lastPush;
+    private long? _lastTake;
+
+    // In the order of their changes, so that a key's dead letters are written in order.
+    private readonly SortedSet<PendingEvent> _dying =
+        new(Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place)));
+
+    /// <summary>
+    /// Resumes from saved progress. Every claim gets its full duration, so an election never shortens one.
+    /// </summary>
+    public Ledger(
+        SubscriptionDefinition definition, SubscriptionProgress saved, TimeProvider time, WindowBudget? budget = null)
+    {
+        (_definition, _time, _cluster, _rowsAt) = (definition, time, saved.Cluster, saved.RowsAt);
+        (Pause, LastClaim, FailingSince) = (saved.Pause, saved.LastClaim, saved.FailingSince);
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetClaims))
+        {
+            saved = saved with { Open = [.. saved.Open.Select(static open => open with { Claim = 0 })] };
+        }
+#endif
+        Window = new EventWindow(saved, definition.LaneRule(), budget);
+        foreach (var claim in Window.Events.Where(static one => one.Claim != 0).GroupBy(static one => one.Claim))
+        {
+            _claims[claim.Key] = new Holding([.. claim]) { Since = time.GetTimestamp() };
+        }
+
+        _dying.UnionWith(Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure));
+    }
+
+    public EventWindow Window { get; }
+
+    /// <summary>Rises with each change that must be saved.</summary>
+    public long Version { get; private set; }
+
+    /// <summary>Why it is paused; null when it is not.</summary>
+    public string? Pause { get; private set; }
+
+    public long LastClaim { get; private set; }
+
+    /// <summary>Since when every attempt has failed, in milliseconds since 1970 (UTC); 0 after a success.</summary>
+    public long FailingSince { get; private set; }
+
+    public string? LastFailure { get; private set; }
+
+    public long Delivered { get; private set; }
+
+    public long Failed { get; private set; }
+
+    public long Buried { get; private set; }
+
+    /// <summary>The events that wait to be written as dead letters. Their keys wait with them.</summary>
+    public IEnumerable<PendingEvent> Dying => _dying.Where(static one => one is { Facts: not null, IsFinished: false });
+
+    /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
+    public HashSet<EventPlace> Revived { get; } = [];
+
+    /// <summary>Whether events can be handed out now.</summary>
+    public bool HasReady =>
+        Pause is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
+
+    private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Ends the expired claims, and makes the due retries ready.</summary>
+    public void Advance()
+    {
+        foreach (var (claim, holding) in _claims)
+        {
+            if (claim > 0 && _time.GetElapsedTime(holding.Since) >= _definition.ClaimFor)
+            {
+                // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
+                var events = HeldBy(claim);
+                events.ForEach(one => Fail(one, "the claim ran out", TimeSpan.Zero, mayBeLast: events.Count == 1));
+                _ = _claims.Remove(claim);
+            }
+        }
+
+        Window.Lanes.Advance(Now);
+        var hasWorkers = _lastTake is { } take && _time.GetElapsedTime(take) < _workerTimeout;
+        Window.HasConsumers = Pause is null && (_definition.Push is not null || hasWorkers);
+    }
+
+    /// <summary>Records a worker's request for events, so that the window may use more of the node's memory.</summary>
+    public void NoteWorker()
+    {
+        _lastTake = _time.GetTimestamp();
+        Window.HasConsumers = Pause is null;
+    }
+
+    /// <summary>Hands out ready events under a new claim.</summary>
+    /// <returns>The claim and its events; none when nothing is ready.</returns>
+    public (long Claim, List<PendingEvent> Events) Claim(int most)
+    {
+        if (!HasReady)
+        {
+            return (0, []);
+        }
+
+        var isPush = _definition.Push is not null;
+        var events = isPush ? Window.Lanes.ForRequest(most) : Window.Lanes.ForWorker(most);
+        var claim = isPush ? --_lastPush : ++LastClaim;
+        events.ForEach(one => Window.Claim(one, claim));
+        _claims[claim] = new Holding(events) { Since = _time.GetTimestamp() };
+        Version += isPush ? 0 : 1;
+        return (claim, events);
+    }
+
+    /// <summary>Releases a claim's undelivered events, from an index on. No attempt counts.</summary>
+    public void Release(long claim, int from = 0)
+    {
+        foreach (var pending in _claims.GetValueOrDefault(claim)?.Events.Skip(from) ?? [])
+        {
+            if (pending.Claim == claim)
+            {
+                Window.Lanes.Set(pending, claim: 0, due: 0);
+                Version++;
+            }
+        }
+
+        _ = CountOrEnd(claim);
+    }
+
+    /// <summary>Gives a claim its full duration from now.</summary>
+    /// <returns>How many events it holds; 0 when it has ended.</returns>
+    public int Extend(long claim)
+    {
+        if (_claims.TryGetValue(claim, out var holding))
+        {
+            holding.Since = _time.GetTimestamp();
+        }
+
+        return CountOrEnd(claim);
+    }
+
+    /// <summary>Applies a worker's verdicts: all of them, or none. A repeated verdict changes nothing.</summary>
+    /// <param name="claim">The worker's claim.</param>
+    /// <param name="verdicts">The verdicts.</param>
+    /// <param name="open">How many events the claim still holds.</param>
+    /// <returns>An event that the claim does not hold; null when the verdicts were applied.</returns>
+    public EventPlace? Settle(long claim, IReadOnlyList<Verdict> verdicts, out int open)
+    {
+        open = 0;
+        if (verdicts.FirstOrDefault(verdict => !MayJudge(claim, verdict)) is { } foreign)
+        {
+            return foreign.Place;
+        }
+
+        foreach (var verdict in verdicts)
+        {
+            if (Window.Find(verdict.Place) is not { } pending || pending.Claim != claim)
+            {
+                continue;
+            }
+
+            if (verdict.IsDone)
+            {
+                Succeed(pending);
+                continue;
+            }
+
+            pending.Returned = claim;
+            if (verdict.IsReleased)
+            {
+                Window.Lanes.Set(pending, claim: 0, due: 0);
+                Version++;
+                continue;
+            }
+
+            Fail(pending, verdict.Why ?? "a worker gave it back", verdict.After);
+        }
+
+        open = CountOrEnd(claim);
+        return null;
+    }
+
+    /// <summary>Hands nothing out from now on. The first reason stays.</summary>
+    public void PauseFor(string reason)
+    {
+        Version += Pause is null ? 1 : 0;
+        Pause ??= reason;
+    }
+
+    /// <summary>Ends a pause, and has every event that waits for a retry tried now.</summary>
+    public void Resume()
+    {
+        var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
+        foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_dying.Contains(one)))
+        {
+            Window.Lanes.Set(pending, claim: 0, due: 0);
+        }
+
+        Pause = null;
+        _backoff.Clear();
+        Version++;
+    }
+
+    /// <summary>Has dead letters delivered again, each with all its attempts.</summary>
+    public void Replay(IEnumerable<(EventPlace Place, EventFacts Facts)> letters)
+    {
+        foreach (var (place, facts) in letters.Where(letter => !Revived.Contains(letter.Place)))
+        {
+            Window.AddLetter(place, facts);
+        }
+
+        Version++;
+    }
+
+    /// <summary>
+    /// Records that dead letters were written. Their keys continue, unless the subscription stops a key on failure.
+    /// </summary>
+    public void Bury(IReadOnlySet<PendingEvent> events)
+    {
+        foreach (var pending in events)
+        {
+            _ = _dying.Remove(pending);
+            if (!_definition.StopsOnFailure)
+            {
+                Window.Finish(pending);
+            }
+            else if (pending.IsFinished)
+            {
+                // It was delivered while its letter was written.
+                _ = Revived.Add(pending.Place);
+            }
+            else
+            {
+                Window.KeepAsLetter(pending);
+            }
+        }
+
+        _ = _dying.RemoveWhere(static one => one.IsFinished);
+        Buried += events.Count;
+    }
+
+    /// <summary>Stops delivering the dead letters, which are all about to be removed.</summary>
+    public void ForgetLetters()
+    {
+        Window.Letters.ToList().ForEach(Window.Finish);
+        _ = _dying.RemoveWhere(static one => one.IsFinished);
+        Revived.Clear();
+        Version++;
+    }
+
+    /// <summary>The progress to save.</summary>
+    /// <param name="ending">Events that the same transaction writes as dead letters.</param>
+    public SubscriptionProgress ToProgress(IReadOnlySet<PendingEvent> ending) =>
+        Window.ToProgress(_cluster, ending, keepsEnding: _definition.StopsOnFailure) with
+        {
+            RowsAt = _rowsAt,
+            Pause = Pause,
+            LastClaim = LastClaim,
+            FailingSince = FailingSince,
+        };
+
+    private static string Shorten(string why) =>
+        why.Length <= LongestWhy
+            ? why
+            : why[..(char.IsHighSurrogate(why[LongestWhy - 1]) ? LongestWhy - 1 : LongestWhy)];
+
+    private bool MayJudge(long claim, Verdict verdict) => Window.Find(verdict.Place) is { } pending
+        ? pending.Claim == claim || (pending.Returned == claim && !verdict.IsDone)
+        : Window.HasPassed(verdict.Place);
+
+    private List<PendingEvent> HeldBy(long claim) =>
+        _claims.GetValueOrDefault(claim)?.Events.FindAll(one => one.Claim == claim) ?? [];
+
+    private int CountOrEnd(long claim)
+    {
+        var count = HeldBy(claim).Count;
+        if (count == 0)
+        {
+            _ = _claims.Remove(claim);
+        }
+
+        return count;
+    }
+
+    private void Succeed(PendingEvent pending)
+    {
+        Window.Finish(pending);
+        _ = _dying.Remove(pending);
+        if (pending.IsLetter)
+        {
+            _ = Revived.Add(pending.Place);
+        }
+
+        (FailingSince, Delivered, Version) = (0, Delivered + 1, Version + 1);
+    }
+
+    private sealed class Holding(List<PendingEvent> events)
+    {
+        public List<PendingEvent> Events => events;
+
+        /// <summary>The timestamp from which its duration counts.</summary>
+        public long Since { get; set; }
+    }
+}

@@ -1,0 +1,87 @@
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>Counts the dead letters of one subscription, including those that are being written.</summary>
+/// <param name="owner">The token whose quota they count against; null for none.</param>
+/// <param name="table">The subscription's table; null for all.</param>
+internal sealed class LetterTally(string? owner, string? table)
+{
+    /// <summary>What the rows of a letter take besides its change.</summary>
+    private const int RowBytes = 256;
+
+    private int _count;
+    private long _bytes;
+
+    public string? Owner => owner;
+
+    public string? Table => table;
+
+    public int Count => Volatile.Read(ref _count);
+
+    /// <summary>The length of their changes.</summary>
+    public long Bytes => Volatile.Read(ref _bytes);
+
+    /// <summary>What they count in a quota.</summary>
+    public long StoredBytes => Bytes + ((long)RowBytes * Count);
+
+    /// <summary>Adds letters, or with negative numbers removes them. For one task at a time.</summary>
+    public void Add(int count, long bytes) => Set(Count + count, Bytes + bytes);
+
+    public void Set(int count, long bytes)
+    {
+        Volatile.Write(ref _count, count);
+        Volatile.Write(ref _bytes, bytes);
+    }
+}
+
+/// <summary>
+/// Limits the dead letters of all subscriptions that one token without administrator rights owns. Together they may
+/// have as much as one subscription, and for a table no more than that table's quota. Thread-safe.
+/// </summary>
+internal sealed class LetterQuota
+{
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, LetterTally> _tallies = [];
+
+    /// <summary>Starts to count a subscription's letters, or with null stops.</summary>
+    public void Track(string name, LetterTally? tally)
+    {
+        lock (_gate)
+        {
+            if (tally?.Owner is null)
+            {
+                _ = _tallies.Remove(name);
+            }
+            else
+            {
+                _tallies[name] = tally;
+            }
+        }
+    }
+
+    /// <summary>Counts one more letter, unless the quota is used up.</summary>
+    /// <param name="tally">Its subscription's letters.</param>
+    /// <param name="table">Its row's table.</param>
+    /// <param name="tableQuota">That table's <c>maxBytes</c>; null for none.</param>
+    /// <param name="bytes">The length of its change.</param>
+    /// <returns>Why it was not counted; null when it was.</returns>
+    public string? TryAdd(LetterTally tally, string table, long? tableQuota, long bytes)
+    {
+        lock (_gate)
+        {
+            var own = _tallies.Values.Where(other => other.Owner == tally.Owner).ToList();
+            if (own.Sum(static other => other.StoredBytes) >= DeadLetters.MostBytes)
+            {
+                return $"the subscriptions of the token '{tally.Owner}' have as many dead letters as a token may";
+            }
+
+            var ofTable = own.Where(other => (other.Table ?? table) == table).Sum(static other => other.StoredBytes);
+            if (tally.Owner is not null && ofTable >= tableQuota)
+            {
+                return $"the dead letters of the token '{tally.Owner}' are as long as the quota of {table}";
+            }
+
+            tally.Add(1, bytes);
+            return null;
+        }
+    }
+}

@@ -1,0 +1,102 @@
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// The lanes whose backlog stays in the change log while the window reads ahead, so that one blocked key does not fill
+/// it. When such a lane runs empty, a second reader goes back and refills it. Not thread-safe.
+/// </summary>
+internal sealed class ParkedLanes
+{
+    // For each lane, the first position whose events the window does not have.
+    private readonly Dictionary<ulong, EventPlace> _from = [];
+
+    // The lanes that may have run empty.
+    private readonly HashSet<ulong> _candidates = [];
+
+    // The lanes that receive the second reader's events. They have all their events before _reached.
+    private readonly HashSet<ulong> _refilling = [];
+    private EventPlace _reached;
+
+    public int Count => _from.Count;
+
+    /// <summary>Whether the second reader still has a lane to fill.</summary>
+    public bool IsRefilling => _refilling.Count > 0;
+
+    /// <summary>Whether <see cref="BeginRefill"/> may find a lane.</summary>
+    public bool HasCandidates => _candidates.Count > 0;
+
+    /// <summary>The first position that the second reader has not read.</summary>
+    public EventPlace Reached => _reached;
+
+    public IEnumerable<ParkedLane> All => _from.Select(lane => new ParkedLane(
+        lane.Key, _refilling.Contains(lane.Key) ? EventPlace.Max(lane.Value, _reached) : lane.Value));
+
+    public bool Contains(ulong lane) => _from.ContainsKey(lane);
+
+    /// <summary>Records that the window has none of a lane's events from a position on.</summary>
+    public void Park(ulong lane, EventPlace from)
+    {
+        _from[lane] = from;
+        _ = _refilling.Remove(lane);
+        _ = _candidates.Add(lane);
+    }
+
+    /// <summary>
+    /// Forgets the lanes that were parked at a position or later, because the window reads all of that again.
+    /// </summary>
+    public void CutAt(EventPlace place)
+    {
+        foreach (var lane in _from.Where(lane => lane.Value >= place).ToList())
+        {
+            _ = _from.Remove(lane.Key);
+        }
+    }
+
+    /// <summary>Called when a change has left its lane.</summary>
+    public void OnLeft(ulong lane)
+    {
+        if (_from.ContainsKey(lane))
+        {
+            _ = _candidates.Add(lane);
+        }
+    }
+
+    /// <summary>Begins to refill the lanes that have run empty.</summary>
+    /// <returns>Where the second reader begins; null when no lane needs it.</returns>
+    public EventPlace? BeginRefill(Func<ulong, bool> isEmpty)
+    {
+        _refilling.UnionWith(_candidates.Where(lane => _from.ContainsKey(lane) && isEmpty(lane)));
+        _candidates.Clear();
+        if (_refilling.Count == 0)
+        {
+            return null;
+        }
+
+        _reached = _refilling.Min(lane => _from[lane]);
+        return _reached;
+    }
+
+    /// <summary>Whether a lane needs this event from the second reader.</summary>
+    public bool Takes(ulong lane, EventPlace place) => _refilling.Contains(lane) && place >= _from[lane];
+
+    /// <summary>
+    /// Records that the second reader has read all before a position. When it reaches the first reader, its lanes are
+    /// complete.
+    /// </summary>
+    public void Advance(EventPlace place, EventPlace firstReader)
+    {
+        _reached = EventPlace.Max(_reached, place);
+        if (_reached < firstReader)
+        {
+            return;
+        }
+
+        foreach (var lane in _refilling)
+        {
+            _ = _from.Remove(lane);
+        }
+
+        _refilling.Clear();
+    }
+}

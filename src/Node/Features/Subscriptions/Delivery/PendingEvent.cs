@@ -1,0 +1,68 @@
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// The metadata that the leader keeps of a change. The values stay in the history until the event is handed out.
+/// </summary>
+/// <param name="Time">When it happened, in microseconds since 1970 (UTC).</param>
+/// <param name="Op">insert, update, delete or snapshot.</param>
+/// <param name="Table">The row's table.</param>
+/// <param name="Key">The row's key.</param>
+/// <param name="Site">The site that wrote it; null unless the table is shared.</param>
+/// <param name="Lane">Events with the same number are delivered in order.</param>
+internal sealed record EventFacts(long Time, string Op, string Table, byte[] Key, string? Site, ulong Lane)
+{
+    /// <summary>The operation of an initial row, which is delivered with its current state.</summary>
+    public const string Snapshot = "snapshot";
+}
+
+/// <summary>An unfinished event. The subscription's lock guards it.</summary>
+/// <param name="place">The event's revision and position.</param>
+/// <param name="isLetter">Whether it is a dead letter that is replayed.</param>
+internal sealed class PendingEvent(EventPlace place, bool isLetter)
+{
+    /// <summary>The <see cref="Due"/> of an event whose last attempt has failed.</summary>
+    public const long Never = long.MaxValue;
+
+    public EventPlace Place => place;
+
+    public bool IsLetter { get; set; } = isLetter;
+
+    /// <summary>Null until a new leader has found the change again.</summary>
+    public EventFacts? Facts { get; set; }
+
+    /// <summary>How many attempts have failed.</summary>
+    public int Attempts { get; set; }
+
+    /// <summary>The time of the next attempt, in milliseconds since 1970 (UTC).</summary>
+    public long Due { get; set; }
+
+    /// <summary>The claim that holds it; 0 for none. The claims of pushes are negative, and are not saved.</summary>
+    public long Claim { get; set; }
+
+    /// <summary>The last claim whose worker gave it back.</summary>
+    public long Returned { get; set; }
+
+    /// <summary>Why the last attempt failed, if this leader saw it.</summary>
+    public string? Why { get; set; }
+
+    /// <summary>When this leader first saw it fail, in milliseconds since 1970 (UTC).</summary>
+    public long? FirstFailure { get; set; }
+
+    /// <summary>Whether it is sent without others, because it failed together with them.</summary>
+    public bool GoesAlone { get; set; }
+
+    /// <summary>How often the receiver has asked to wait when it got this event.</summary>
+    public int Deferrals { get; set; }
+
+    /// <summary>Whether it waits to be written as a dead letter, because its history is about to be dropped.</summary>
+    public bool IsExpired { get; set; }
+
+    public bool IsFinished { get; set; }
+
+    /// <summary>Whether an attempt has failed, also one that did not count.</summary>
+    public bool HasFailed => Attempts > 0 || Due > 0 || FirstFailure is not null;
+
+    public OpenEvent ToOpen() => new(Place, Attempts, Due, Math.Max(0, Claim), Returned, IsLetter);
+}

@@ -1,0 +1,177 @@
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <content>Making dead letters, within their limits.</content>
+internal sealed partial class Subscription
+{
+    private const string ClearLetters = "replay or discard them, and resume it";
+
+    // The stored letters with those that are being written. Only the task that saves changes it.
+    private readonly LetterTally _letters;
+
+    // A transaction that changes letters was proposed, and is not known to be applied.
+    private bool _mustRecount;
+
+    // The stored letters alone, under the lock.
+    private (int Count, long Bytes) _storedLetters;
+
+    /// <summary>
+    /// Opens a reservation for dead letters that are listed or written. It has a separate owner, so that pushes that
+    /// hang can't block either.
+    /// </summary>
+    public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{BudgetOwner}/letters");
+
+    /// <summary>Delivers all dead letters again. No letter is written or removed meanwhile.</summary>
+    /// <returns>False when the node lacks the memory; null when nothing was done for another reason.</returns>
+    public async ValueTask<bool?> ReplayLettersAsync(CancellationToken cancellation)
+    {
+        bool? hasRoom = null;
+        _ = await InTurnAsync(
+            () =>
+            {
+                hasRoom = Look(ledger => ledger.Window.HasRoomForLetters(_letters.Count - ledger.Window.Letters.Count));
+                if (hasRoom.Value)
+                {
+                    using var rows = Store.Read();
+                    var letters = DeadLetters.Read(rows, Name)
+                        .Select(static one => (one.Place(), one.Facts())).ToList();
+                    Change(ledger => ledger.Replay(letters));
+                }
+
+                return new(true);
+            },
+            cancellation);
+        return hasRoom;
+    }
+
+    /// <summary>Whether an event that the ledger no longer has became a dead letter. Call it under the lock.</summary>
+    public bool IsDead(Ledger ledger, EventPlace place) =>
+        ledger.Window.Find(place) is null && !ledger.Revived.Contains(place) && FindLetters([place]).Count > 0;
+
+    /// <summary>Counts the stored letters, and completes the replayed ones.</summary>
+    private void LoadLetters(IRowReader rows)
+    {
+        var (count, bytes) = (0, 0L);
+        foreach (var letter in DeadLetters.Read(rows, Name))
+        {
+            count++;
+            bytes += letter.Bytes;
+            lock (_gate)
+            {
+                if (_ledger.Window.Find(letter.Place()) is { IsLetter: true })
+                {
+                    _ledger.Window.AddLetter(letter.Place(), letter.Facts());
+                }
+            }
+        }
+
+        _letters.Set(count, bytes);
+        lock (_gate)
+        {
+            _storedLetters = (count, bytes);
+        }
+    }
+
+    private void RecountLettersIfUnsure()
+    {
+        if (_mustRecount)
+        {
+            using var rows = Store.Read();
+            LoadLetters(rows);
+            _mustRecount = false;
+        }
+    }
+
+    private List<DeadLetter> FindLetters(List<EventPlace> places)
+    {
+        if (places.Count == 0)
+        {
+            return [];
+        }
+
+        using var rows = Store.Read();
+        return [.. places.Select(place => DeadLetters.Find(rows, Name, place)).OfType<DeadLetter>()];
+    }
+
+    /// <summary>Renders some of the events that are to become dead letters. The others come later.</summary>
+    private (HashSet<PendingEvent> Events, List<DeadLetter> Letters, List<Operation.Put> Pieces) PrepareLetters(
+        Reservation memory)
+    {
+        HashSet<PendingEvent> events = [];
+        List<DeadLetter> letters = [];
+        List<Operation.Put> pieces = [];
+        var dying = Look(static ledger => ledger.Dying.Take(LettersAtOnce).ToList());
+        if (dying.Count == 0 || _services.IsDiskLow())
+        {
+            return (events, letters, pieces);
+        }
+
+        using var rows = Store.Read();
+        using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
+        var isFull = false;
+        foreach (var pending in dying.TakeWhile(_ => renderer is { Bytes: < BatchBytes, Denied: 0 }))
+        {
+            // An event that already has a letter needs no more space.
+            var stored = DeadLetters.Find(rows, Name, pending.Place);
+            isFull = isFull || (stored is null && !Change(HasRoomForLetter));
+            if ((stored is null && isFull) || renderer.ChangeOf(pending) is not { } change)
+            {
+                continue;
+            }
+
+            if (stored is null && !TryCountLetter(rows, pending.Facts!.Table, change.Length))
+            {
+                isFull = true;
+                continue;
+            }
+
+            var (place, facts, why) = (pending.Place, pending.Facts!, pending.Why ?? "its attempts ran out");
+            var (now, bytes) = (_services.Time.GetUtcNow(), stored?.Bytes ?? change.Length);
+            letters.Add(new(place.Revision, place.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why));
+            pieces.AddRange(stored is null ? DeadLetters.WriteChange(Name, place, change) : []);
+            _ = events.Add(pending);
+        }
+
+        return (events, letters, pieces);
+    }
+
+    /// <summary>Counts a new letter, or pauses the subscription when its owner's quota is used up.</summary>
+    private bool TryCountLetter(IRowReader rows, string table, int bytes)
+    {
+        var tableQuota = _services.Tables.FindWhole(rows, table, rows.Position.Revision)?.Definition.MaxBytes;
+        if (_services.LetterQuota.TryAdd(_letters, table, tableQuota, bytes) is { } exceeded)
+        {
+            Change(ledger => PauseForLetters(ledger, exceeded));
+            return false;
+        }
+
+        _mustRecount = true;
+        return true;
+    }
+
+    /// <summary>Whether another dead letter is allowed. If not, it pauses the subscription.</summary>
+    private bool HasRoomForLetter(Ledger ledger)
+    {
+        // A replay must continue, even if new letters are written before old ones are removed.
+        var factor = ledger.Window.Letters.Count > 0 ? 2 : 1;
+        var hasRoom = _letters.Count < factor * DeadLetters.Most && _letters.Bytes < factor * DeadLetters.MostBytes;
+        if (!hasRoom)
+        {
+            ledger.PauseFor($"it has as many dead letters as it may: {ClearLetters}");
+        }
+
+        return hasRoom;
+    }
+
+    /// <summary>Pauses the subscription, unless a replay is running, which frees quota.</summary>
+    private static void PauseForLetters(Ledger ledger, string reason)
+    {
+        if (ledger.Window.Letters.Count == 0 && ledger.Revived.Count == 0)
+        {
+            ledger.PauseFor($"{reason}: {ClearLetters}");
+        }
+    }
+}

@@ -1,0 +1,168 @@
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <content>Filling the window from the change log, and telling how far that has come.</content>
+internal sealed partial class Subscription : IEventSink
+{
+    /// <summary>How long a request waits for the reader to skip a backlog of irrelevant changes.</summary>
+    private static readonly TimeSpan _longestCatchUp = TimeSpan.FromSeconds(2);
+
+    // A request waits for the revision _awaited, and the reader has done what it can up to _caughtUp.
+    private long _awaited;
+    private long _caughtUp = -1;
+    private bool _waitsForRoom;
+    private bool _isLost;
+
+    bool IEventSink.IsFull => Look(static ledger => ledger.Window.IsFull);
+
+    EventPlace IEventSink.Wanted => Look(static ledger => ledger.Window.Wanted);
+
+    /// <summary>Waits until the events of all applied revisions are read, or the window is full.</summary>
+    public async ValueTask CatchUpAsync(CancellationToken cancellation)
+    {
+        var revision = Store.Applied.Revision;
+        lock (_gate)
+        {
+            _awaited = Math.Max(_awaited, revision);
+        }
+
+        if (Volatile.Read(ref _caughtUp) < revision)
+        {
+            _needed.Raise();
+            using var limit = new TimeLimit(_longestCatchUp, _services.Time, cancellation);
+            _ = await WaitUntilAsync(() => _caughtUp >= revision || _ledger.Window.IsFull || _isLost, limit.Token);
+        }
+    }
+
+    /// <summary>Returns the subscription's status.</summary>
+    public SubscriptionStatus Survey()
+    {
+        using var rows = Store.Read();
+        NoteLoss(rows);
+        PauseIfUnfit(rows);
+        return Change(ledger => StatusOf(ledger, rows));
+    }
+
+    void IEventSink.Add(EventPlace place, EventFacts facts)
+    {
+        lock (_gate)
+        {
+            _ledger.Window.Add(place, facts);
+        }
+    }
+
+    void IEventSink.ReadUpTo(EventPlace place) => Change(ledger => ledger.Window.ReadUpTo(place));
+
+    /// <summary>Reads the ledger under the lock.</summary>
+    public T Look<T>(Func<Ledger, T> look)
+    {
+        lock (_gate)
+        {
+            return look(_ledger);
+        }
+    }
+
+    private async Task ReadAsync()
+    {
+        using var reader = new EventReader(Definition, _start, _services, this, _needed.Raise);
+        using var refill = new LaneRefill(this, _services, _needed.Raise);
+        while (true)
+        {
+            Over.ThrowIfCancellationRequested();
+            var needed = _needed.Next;
+            var awaited = Volatile.Read(ref _awaited);
+
+            // The parked lanes come first: their events are the oldest.
+            var hasMore = HasRoomToRead() && await refill.ReadAsync(reader.Next, Over);
+            hasMore |= HasRoomToRead() && await reader.ReadAsync(awaited, Over);
+            if (hasMore)
+            {
+                await Task.Yield();
+                continue;
+            }
+
+            using (var rows = Store.Read())
+            {
+                NoteLoss(rows);
+            }
+
+            lock (_gate)
+            {
+                if (awaited > _caughtUp || _isLost)
+                {
+                    _offered.Raise();
+                }
+
+                _caughtUp = reader.Next - 1;
+            }
+
+            await needed.WaitAsync(Over);
+        }
+    }
+
+    private bool HasRoomToRead() => !Look(ledger => _waitsForRoom = ledger.Window.IsFull);
+
+    /// <summary>
+    /// Checks whether the history that it needs was dropped. A compaction may have raced with it, or was forced.
+    /// </summary>
+    private void NoteLoss(IRowReader rows)
+    {
+        lock (_gate)
+        {
+            _isLost = !EventRenderer.Has(rows, _ledger.Window.Next);
+        }
+    }
+
+    private SubscriptionStatus StatusOf(Ledger ledger, IRowReader rows)
+    {
+        var (next, events) = (ledger.Window.Next, ledger.Window.Events);
+        var behind = Math.Max(0, rows.Position.Revision - next + 1);
+        var isLost = !EventRenderer.Has(rows, next);
+        var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;
+        var since = oldest?.Facts?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
+        var now = _services.Consensus.Clock.GetUtcNow();
+        var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
+        var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
+        var status = new SubscriptionStatus
+        {
+            Name = Name,
+            Revision = Revision,
+            Definition = JsonElement.Parse(_row.Row.Value.Span),
+            Owner = Owner.Token,
+            State = ledger.Pause is null ? SubscriptionState.Active : SubscriptionState.Paused,
+            Reason = ledger.Pause,
+            Next = next,
+            Lag = new SubscriptionLag(behind, seconds),
+            Open = events.Count(),
+            Claimed = events.Count(static one => one.Claim != 0),
+            Retrying = events.Count(static one => one.HasFailed),
+            Dead = _storedLetters.Count,
+            DeadBytes = _storedLetters.Bytes,
+            Held = behind > 0 ? new HistoryHeld(next - 1, seconds, Definition.Hold.TotalSeconds) : null,
+            FailingSeconds = ledger.FailingSince > 0 && events.Any() ? SecondsOf(failing) : null,
+            LastFailure = ledger.LastFailure,
+            Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.Buried),
+        };
+        if (next == SubscriptionProgress.Unknown.Next)
+        {
+            const string Reason = "the backup does not tell where it stood at the restored revision";
+            return status with { State = SubscriptionState.Lost, Reason = Reason, Held = null };
+        }
+
+        return !isLost ? status : status with
+        {
+            State = SubscriptionState.Lost,
+            Reason =
+                $"revisions {next} to {rows.OldestRevision} were dropped from the history before they were delivered",
+            Held = null,
+            Missed = new MissedRevisions(next, rows.OldestRevision),
+        };
+    }
+
+    private static double SecondsOf(TimeSpan time) => Math.Round(Math.Max(0, time.TotalSeconds), 3);
+}

@@ -1,0 +1,366 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>The services of a node that subscriptions use.</summary>
+/// <param name="Consensus">The node's consensus.</param>
+/// <param name="Hub">The node's changes, and its rows.</param>
+/// <param name="Tables">The node's definitions, which all subscriptions share.</param>
+/// <param name="Budgets">The node's budgets.</param>
+/// <param name="Cluster">The cluster's id.</param>
+/// <param name="Time">The clock.</param>
+/// <param name="Log">Receives a warning when a subscription stops delivering.</param>
+/// <param name="IsDiskLow">Whether any voter's disk is low.</param>
+internal sealed record SubscriptionServices(
+    IConsensus Consensus, ChangeHub Hub, Definitions Tables, NodeBudgets Budgets, ulong Cluster, TimeProvider Time,
+    ILogger Log, Func<bool> IsDiskLow)
+{
+    /// <summary>
+    /// The minimum time for which history is retained, with or without a hold; null when only a request drops it.
+    /// </summary>
+    public TimeSpan? KeptHistory { get; init; }
+
+    public LetterQuota LetterQuota { get; } = new();
+}
+
+/// <summary>
+/// A running subscription on the leader, for one revision of its definition and one Raft term. It reads events from the
+/// change log into its <see cref="Ledger"/>, hands them to workers or a pusher, and saves its progress in the log.
+/// Thread-safe.
+/// </summary>
+#pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
+internal sealed partial class Subscription : IDeliveries
+#pragma warning restore CA1001
+{
+    /// <summary>A batch accepts no more events beyond this many bytes.</summary>
+    public const int BatchBytes = 4 << 20;
+
+    /// <summary>With this many bytes of events in open requests, a push starts no further one.</summary>
+    private const int MostPushedBytes = 4 * BatchBytes;
+
+    private const string Restored =
+        "the cluster was restored or recovered, so finished events may come again under new ids";
+
+    private readonly SubscriptionServices _services;
+    private readonly SubscriptionRow _row;
+    private readonly SubscriptionProgress _start;
+    private readonly PushSecrets? _secrets;
+    private readonly long _term;
+    private readonly CancellationTokenSource _over = new();
+    private readonly Lock _gate = new();
+    private readonly Ledger _ledger;
+    private readonly WindowBudget _windowBudget;
+
+    // _offered wakes the callers that wait for events, and _needed the task that reads them.
+    private readonly Signal _offered = new();
+    private readonly Signal _needed = new();
+
+    // Pushes are claimed one at a time, since an event's length is known only when it is rendered.
+    private readonly Lock _claiming = new();
+    private long _pushedBytes;
+
+    // The memory that the last claim needed for its first event, and did not get; otherwise 0.
+    private long _deniedBytes;
+
+    /// <summary>Loads a subscription from a view that has all that earlier leaders saved.</summary>
+    public Subscription(SubscriptionServices services, long term, SubscriptionRow row, IRowReader rows)
+    {
+        (_services, _term, _row, _secrets) = (services, term, row, PushSecrets.Read(rows, row.Name));
+        Owner = SubscriptionOwner.Read(rows, Name);
+        var history = services.Consensus.HistoryId;
+        Ids = Owner.HasOwnIds ? EventIds.Own(history, Name) : EventIds.Shared(history);
+        _start = row.ReadProgress(rows);
+        if (_start.Cluster != services.Cluster)
+        {
+            // A copy of production must not call production's receivers, and the old cluster's workers are gone.
+            _start = _start with
+            {
+                Cluster = services.Cluster,
+                Pause = Restored,
+                Open = [.. _start.Open.Select(static open => open with { Claim = 0 })],
+            };
+        }
+
+        _savedReach = (_start.Reached, _start.Next);
+        _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
+        _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
+
+        // A retry that was timed by a wall clock which had jumped ahead would wait for as long as the jump.
+        _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
+
+        // The reader needs only the position to start at. The saved events would stay in memory outside the budget.
+        _start = _start with { Reached = _ledger.Window.Wanted, Open = [], Parked = [] };
+        LoadLetters(rows);
+        services.LetterQuota.Track(Name, _letters);
+        _ledger.Window.Letters.Where(static letter => letter.Facts is null).ToList().ForEach(_ledger.Window.Finish);
+        PauseIfUnfit(rows);
+    }
+
+    public string Name => _row.Name;
+
+    public SubscriptionDefinition Definition => _row.Definition;
+
+    /// <summary>The revision of the definition.</summary>
+    public long Revision => _row.Row.Revision;
+
+    public PushSecrets Secrets => _secrets ?? throw new InvalidOperationException("only a push has secrets");
+
+    public SubscriptionOwner Owner { get; }
+
+    public EventIds Ids { get; }
+
+    /// <summary>
+    /// Cancelled when this node no longer serves this instance. A caller must then look the subscription up again.
+    /// </summary>
+    public CancellationToken Over => _over.Token;
+
+    public bool IsPaused => Look(static ledger => ledger.Pause is not null);
+
+    /// <summary>Whether history was dropped that it had yet to deliver, as far as it has noticed.</summary>
+    public bool IsLost => Look(_ => _isLost);
+
+    private IStateMachine Store => _services.Hub.Store;
+
+    private bool HasRoomToPush => Volatile.Read(ref _pushedBytes) < MostPushedBytes;
+
+    /// <summary>Reads its events and has them pushed, until <see cref="End"/>.</summary>
+    public Task RunAsync(IPusher? pusher) => Task.WhenAll(
+        GuardAsync(ReadAsync),
+        GuardAsync(SaveOftenAsync),
+        pusher is not null && Definition.Push is not null && _secrets is not null
+            ? GuardAsync(() => pusher.PushAsync(this, Over))
+            : Task.CompletedTask);
+
+    /// <summary>Stops serving the subscription. No waiter's continuation runs inside this call.</summary>
+    public void End()
+    {
+        _ = _over.CancelAsync();
+        lock (_gate)
+        {
+            _windowBudget.Dispose();
+        }
+    }
+
+    /// <summary>Waits until events are ready and there is memory for them, or the subscription is lost.</summary>
+    /// <returns>False when the wait was cancelled first.</returns>
+    public ValueTask<bool> WaitAsync(CancellationToken cancellation) =>
+        WaitToClaimAsync(() => _ledger.HasReady || _isLost, cancellation);
+
+    /// <summary>
+    /// The owner whose share of memory its events count against. A token gains nothing by having more subscriptions.
+    /// </summary>
+    private string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
+
+    /// <summary>
+    /// Claims the ready events for which there is memory; null for none. A worker's claim is valid once it is saved.
+    /// </summary>
+    public Delivery? Claim(int most)
+    {
+        var (claim, events) = Change(ledger => _isLost ? (0, []) : ledger.Claim(most));
+        if (events.Count == 0)
+        {
+            return null;
+        }
+
+        var rendered = new List<DeliveredEvent>(events.Count);
+        var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
+        using var rows = Store.Read();
+        using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
+        try
+        {
+            while (rendered.Count < events.Count && renderer.Bytes < BatchBytes
+                && renderer.Render(events[rendered.Count]) is { } one)
+            {
+                rendered.Add(one);
+            }
+        }
+        catch
+        {
+            // No consumer has seen these events, so they must not lose an attempt when the claim expires.
+            memory.Dispose();
+            Change(ledger => ledger.Release(claim));
+            throw;
+        }
+
+        Volatile.Write(ref _deniedBytes, rendered.Count == 0 ? renderer.Denied : 0);
+        if (rendered.Count < events.Count)
+        {
+            Change(ledger => ledger.Release(claim, from: rendered.Count));
+            NoteLoss(rows);
+        }
+
+        if (rendered.Count == 0)
+        {
+            memory.Dispose();
+            return null;
+        }
+
+        return new Delivery(claim, rendered, memory);
+    }
+
+    /// <summary>Changes the ledger under the lock, and wakes the waiters that can then continue.</summary>
+    public T Change<T>(Func<Ledger, T> change)
+    {
+        lock (_gate)
+        {
+            _ledger.Advance();
+            var result = change(_ledger);
+            if (_ledger.HasReady)
+            {
+                _offered.Raise();
+            }
+
+            if ((_waitsForRoom || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
+            {
+                _needed.Raise();
+            }
+
+            return result;
+        }
+    }
+
+    /// <inheritdoc cref="Change{T}"/>
+    public void Change(Action<Ledger> change) => Change(ledger =>
+    {
+        change(ledger);
+        return true;
+    });
+
+    /// <summary>Why it can't deliver as it is defined; null when it can.</summary>
+    public string? FindFault(IRowReader rows)
+    {
+        if (Definition.Push is not null && _secrets is null)
+        {
+            return "its secret is not in the restored backup: define it again";
+        }
+
+        if (Definition.Table is not { } name
+            || _services.Tables.Find(rows, name, rows.Position.Revision) is not { } table)
+        {
+            return null;
+        }
+
+        if (table.Definition.Leaderless is not null)
+        {
+            return $"{name} was made anew without a leader, so it has no change log";
+        }
+
+        return Definition.CheckColumns(table.Definition) is { } unfit
+            ? $"{name} has changed, and {unfit.Place} {unfit.Detail}: change the subscription, and resume it"
+            : null;
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<bool> WaitForNextAsync(CancellationToken cancellation) =>
+        WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasRoomToPush, cancellation);
+
+    /// <inheritdoc/>
+    public void Report(Delivery delivery, DeliveryOutcome outcome)
+    {
+        _ = Interlocked.Add(ref _pushedBytes, -delivery.Bytes);
+        Change(ledger => ledger.Report(delivery.Claim, outcome));
+    }
+
+    /// <inheritdoc/>
+    public Delivery? TryNext()
+    {
+        lock (_claiming)
+        {
+            if (!HasRoomToPush || Claim(Definition.Push!.Most) is not { } delivery)
+            {
+                return null;
+            }
+
+            _ = Interlocked.Add(ref _pushedBytes, delivery.Bytes);
+            return delivery;
+        }
+    }
+
+    private async ValueTask<bool> WaitToClaimAsync(Func<bool> isReady, CancellationToken cancellation)
+    {
+        if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
+        {
+            // Wait in the pool's queue. The claim that follows reserves the memory that is released here.
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Over);
+            using var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
+            await memory.ResizeAsync(bytes, either.Token).AsTask()
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return await WaitUntilAsync(isReady, cancellation);
+    }
+
+    /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
+    private async ValueTask<bool> WaitUntilAsync(Func<bool> isSo, CancellationToken cancellation)
+    {
+        while (!cancellation.IsCancellationRequested)
+        {
+            Task offered;
+            lock (_gate)
+            {
+                if (Over.IsCancellationRequested || isSo())
+                {
+                    return !Over.IsCancellationRequested;
+                }
+
+                offered = _offered.Next;
+            }
+
+            await offered.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return false;
+    }
+
+    private void PauseIfUnfit(IRowReader rows)
+    {
+        if (FindFault(rows) is { } fault)
+        {
+            Change(ledger => ledger.PauseFor(fault));
+        }
+    }
+
+    private async Task GuardAsync(Func<Task> work)
+    {
+        var isDone = false;
+        await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Over);
+        if (!isDone && !Over.IsCancellationRequested)
+        {
+            // End this instance, so that it is loaded again. No stored row may end the node, or stop the deliveries for
+            // lack of memory.
+            await Task.Delay(TimeSpan.FromSeconds(1), Over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            End();
+        }
+
+        lock (_gate)
+        {
+            _offered.Raise();
+        }
+
+        async Task RunAsync(CancellationToken over)
+        {
+            try
+            {
+                await Task.Run(work, CancellationToken.None);
+            }
+            catch (StateMachine.Storage.StorageException failed)
+            {
+                _services.Consensus.Fail(failed);
+            }
+
+            isDone = true;
+        }
+    }
+
+    [LoggerMessage(1452, LogLevel.Warning, "subscription {Name} is {State}: {Reason}")]
+    private static partial void LogStopped(ILogger logger, string name, string state, string reason);
+
+    [LoggerMessage(1453, LogLevel.Warning, "subscription {Name} delivers finished events again, because this leader "
+        + "has too little memory for its saved progress: give all voters the same memory")]
+    private static partial void LogForgotten(ILogger logger, string name);
+}

@@ -1,0 +1,204 @@
+using System.Collections.Immutable;
+using System.IO.Hashing;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>How a push renders its events.</summary>
+internal enum EventFormat
+{
+    Json,
+    CloudEvents,
+    Debezium,
+}
+
+/// <summary>Where a subscription sends its events.</summary>
+/// <param name="Url">The receiver.</param>
+/// <param name="HeaderNames">The user's own headers. Their values are in <see cref="PushSecrets"/>.</param>
+/// <param name="Timeout">How long a request may take.</param>
+/// <param name="Concurrency">The maximum number of concurrent requests.</param>
+/// <param name="Most">The maximum number of events in a request.</param>
+internal sealed record PushTarget(
+    Uri Url, ImmutableArray<string> HeaderNames, TimeSpan Timeout, int Concurrency, int Most);
+
+/// <summary>What a subscription delivers, and how: its row in <see cref="SystemTables.Subscriptions"/>.</summary>
+internal sealed record SubscriptionDefinition
+{
+    /// <summary>The names of the <see cref="EventFormat"/> values, in their order.</summary>
+    public static readonly string[] Formats = ["json", "cloudevents", "debezium"];
+
+    /// <summary>The changes that can be subscribed to.</summary>
+    public static readonly ImmutableArray<ChangeOperation> Operations =
+        [ChangeOperation.Insert, ChangeOperation.Update, ChangeOperation.Delete];
+
+    public static readonly TimeSpan DefaultHold = TimeSpan.FromHours(96);
+
+    /// <summary>The table; null for <c>kv</c> and all tables with a leader.</summary>
+    public string? Table { get; init; }
+
+    /// <summary>What the keys begin with.</summary>
+    public string Prefix { get; init; } = "";
+
+    public ImmutableArray<ChangeOperation> On { get; init; } = Operations;
+
+    /// <summary>Filters on the row after the change, or before a delete.</summary>
+    public ImmutableArray<string> Where { get; init; } = [];
+
+    /// <summary>An update counts only if it changes one of these columns.</summary>
+    public ImmutableArray<string> Changed { get; init; } = [];
+
+    /// <summary>Whether all events are delivered one at a time, and not only those of one key.</summary>
+    public bool IsTotal { get; init; }
+
+    /// <summary>The column whose value orders events in place of the row's key; null for none.</summary>
+    public string? By { get; init; }
+
+    /// <summary>Whether it includes changes of shared tables that originated at other sites.</summary>
+    public bool IsOfAnySite { get; init; }
+
+    /// <summary>For how long it keeps history from being dropped.</summary>
+    public TimeSpan Hold { get; init; } = DefaultHold;
+
+    /// <summary>How long a claim lasts.</summary>
+    public TimeSpan ClaimFor { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The pauses between attempts. The default is the schedule that Standard Webhooks suggests.</summary>
+    public ImmutableArray<TimeSpan> Retries { get; init; } =
+        [.. ((int[])[5, 300, 1800, 7200, 18_000, 36_000, 50_400, 72_000, 86_400]).Select(SecondsOf)];
+
+    /// <summary>Whether a key waits after its last attempt. Otherwise the event becomes a dead letter.</summary>
+    public bool StopsOnFailure { get; init; }
+
+    public EventFormat Format { get; init; }
+
+    /// <summary>The receiver; null when workers take the events.</summary>
+    public PushTarget? Push { get; init; }
+
+    /// <summary>The prefix in UTF-8.</summary>
+    public byte[] PrefixBytes() => Encoding.UTF8.GetBytes(Prefix);
+
+    /// <summary>A number that changes when events may get other lanes.</summary>
+    public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), IsTotal ? 1 : 0);
+
+    /// <summary>Checks the columns that it names against its table.</summary>
+    public Fault? CheckColumns(TableDefinition table)
+    {
+        if (RowFilter.Bind(Where.Select(Core.Tables.Where.Parse)!, table, out _) is { } unfit)
+        {
+            return new Fault("where", $"names {unfit.Place}, which {unfit.Detail}");
+        }
+
+        var named = Changed.Select(static column => (Member: "changed", Column: (string?)column));
+        foreach (var (member, column) in named.Append(("by", By)))
+        {
+            if (column is not null && !table.IsFree && table.PlaceOf(column) < 0)
+            {
+                return new Fault(member, $"names {column}, which {table.Unknown(column).Detail}");
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The name of an operation.</summary>
+    public static string NameOf(ChangeOperation operation) => operation switch
+    {
+        ChangeOperation.Insert => "insert",
+        ChangeOperation.Update => "update",
+        _ => "delete",
+    };
+
+    /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
+    public static SubscriptionDefinition Read(ReadOnlyMemory<byte> row)
+    {
+        var stored = JsonSerializer.Deserialize(row.Span, SubscriptionJson.Default.StoredSubscription)!;
+        return new SubscriptionDefinition
+        {
+            Table = stored.Table,
+            Prefix = stored.Prefix ?? "",
+            On = Operations.RemoveAll(operation => !stored.On.Contains(NameOf(operation))),
+            Where = [.. stored.Where ?? []],
+            Changed = [.. stored.Changed ?? []],
+            IsTotal = stored.Order == "total",
+            By = stored.By,
+            IsOfAnySite = stored.Origin == "any",
+            Hold = TimeOf(stored.Hold),
+            ClaimFor = TimeOf(stored.ClaimFor),
+            Retries = [.. stored.Retries.Select(TimeOf)],
+            StopsOnFailure = stored.OnFailure == "stop",
+            Format = (EventFormat)Array.IndexOf(Formats, stored.Format),
+            Push = stored.Push is { } push
+                ? new PushTarget(
+                    new Uri(push.Url), [.. push.Headers.Keys], TimeOf(push.Timeout), push.Concurrency, push.Most)
+                : null,
+        };
+    }
+
+    /// <summary>Writes it as it is stored and displayed, with all defaults and without any secret.</summary>
+    public byte[] ToJson()
+    {
+        var stored = new StoredSubscription(
+            Table,
+            Prefix.Length > 0 ? Prefix : null,
+            [.. On.Select(NameOf)],
+            Where.IsEmpty ? null : [.. Where],
+            Changed.IsEmpty ? null : [.. Changed],
+            IsTotal ? "total" : "key",
+            By,
+            IsOfAnySite ? "any" : "own",
+            Duration.Format(Hold),
+            Duration.Format(ClaimFor),
+            [.. Retries.Select(Duration.Format)],
+            StopsOnFailure ? "stop" : "dead",
+            Formats[(int)Format],
+            Push is null ? null : new StoredPush(
+                Push.Url.OriginalString,
+                Push.HeaderNames.ToDictionary(static name => name, static string? (_) => null),
+                Duration.Format(Push.Timeout),
+                Push.Concurrency,
+                Push.Most));
+        return JsonText.Write(
+            json => JsonSerializer.Serialize(json, stored, SubscriptionJson.Default.StoredSubscription));
+    }
+
+    private static TimeSpan SecondsOf(int seconds) => TimeSpan.FromSeconds(seconds);
+
+    private static TimeSpan TimeOf(string text) =>
+        Duration.TryParse(text, out var time) ? time : throw new InvariantException($"'{text}' is no stored time");
+}
+
+/// <summary>A definition as JSON.</summary>
+internal sealed record StoredSubscription(
+    string? Table,
+    string? Prefix,
+    string[] On,
+    string[]? Where,
+    string[]? Changed,
+    string Order,
+    string? By,
+    string Origin,
+    string Hold,
+    string ClaimFor,
+    string[] Retries,
+    string OnFailure,
+    string Format,
+    StoredPush? Push);
+
+/// <summary>A push as JSON. Each header's value is null.</summary>
+internal sealed record StoredPush(
+    string Url, Dictionary<string, string?> Headers, string Timeout, int Concurrency, int Most);
+
+/// <summary>What subscriptions store as JSON.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(StoredSubscription))]
+[JsonSerializable(typeof(PushSecrets))]
+[JsonSerializable(typeof(DeadLetter))]
+[JsonSerializable(typeof(SubscriptionOwner))]
+internal sealed partial class SubscriptionJson : JsonSerializerContext;

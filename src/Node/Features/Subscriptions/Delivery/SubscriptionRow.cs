@@ -1,0 +1,63 @@
+using System.Text;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>A subscription's stored row, with its parsed definition.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Row">Its row.</param>
+internal sealed record SubscriptionRow(string Name, Row Row)
+{
+    public SubscriptionDefinition Definition { get; } = SubscriptionDefinition.Read(Row.Value);
+
+    /// <summary>The row of a name; null for none.</summary>
+    public static Row? RowOf(IRowReader rows, string name) =>
+        rows.Get(SystemTables.Subscriptions, Encoding.UTF8.GetBytes(name), rows.Position.Revision);
+
+    public static SubscriptionRow? Find(IRowReader rows, string name) =>
+        RowOf(rows, name) is { } row ? new SubscriptionRow(name, row) : null;
+
+    /// <summary>The names of all subscriptions, in order.</summary>
+    public static List<string> Names(IRowReader rows) =>
+    [
+        .. rows.Range(SystemTables.Subscriptions, KeyRange.All, rows.Position.Revision)
+            .Select(static row => Encoding.UTF8.GetString(row.Key.Span)),
+    ];
+
+    /// <summary>
+    /// Reads its progress. A restore to a revision can leave none; it then starts from its creation, marked as another
+    /// cluster's.
+    /// </summary>
+    public SubscriptionProgress ReadProgress(IRowReader rows) =>
+        rows.ProgressOf(Name, ProgressPart.Position) is { } record
+            ? SubscriptionProgress.Read(record)
+            : new SubscriptionProgress(Cluster: 0, new EventPlace(Row.Created + 1, 0));
+
+    /// <summary>
+    /// Whether the history may have events that it has not finished. This works without a running subscription.
+    /// </summary>
+    public bool HasBacklog(IRowReader rows, SubscriptionProgress progress)
+    {
+        if (progress.Next == progress.RowsAt || !EventRenderer.Has(rows, progress.Next))
+        {
+            return true;
+        }
+
+        var filter = new ChangeFilter(Definition.Table, Definition.PrefixBytes(), Definition.On.AsSpan());
+        using var walk = rows.Changes(new ChangePlace(progress.Next));
+        while (walk.NextTransaction())
+        {
+            while (walk.NextChange())
+            {
+                if (walk.Table[0] != '$' && filter.Wants(walk.Kind, walk.Table, walk.Key))
+                {
+                    return true;
+                }
+            }
+        }
+
+        return false;
+    }
+}

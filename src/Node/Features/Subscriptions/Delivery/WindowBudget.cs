@@ -1,0 +1,58 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// One window's part of the memory that all windows share. Windows without consumers may fill half of it, and those
+/// with consumers three quarters. The rest gives every subscription a small window, so that none starves.
+/// For one thread.
+/// </summary>
+/// <param name="pool">The memory of all windows.</param>
+internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
+{
+    /// <summary>The reservation changes in such steps, since each change takes the lock of all budgets.</summary>
+    private const int Step = 4 << 10;
+
+    private readonly Reservation _reserved = pool.Open();
+    private bool _isDisposed;
+
+    /// <summary>The pool's size now: other pools may have borrowed a part of it.</summary>
+    private long Total => Math.Max(pool.Guaranteed, pool.Used + pool.Available);
+
+    /// <summary>
+    /// The size that every window may reach: one step less than its share, because its last event may start another
+    /// step.
+    /// </summary>
+    private long SmallWindow => Math.Max(Step, (Total / 4 / SubscriptionKeeper.Most) - Step);
+
+    /// <summary>Sets the reservation to the window's size.</summary>
+    public void Resize(long bytes) => _reserved.Resize(_isDisposed ? 0 : (bytes + Step - 1) / Step * Step);
+
+    /// <summary>Whether a window of a size may read one more event.</summary>
+    public bool MayGrow(long bytes, bool hasConsumers)
+    {
+        if (bytes >= SmallWindow)
+        {
+            return hasConsumers ? bytes < pool.Available - (Total / 4) : pool.Available > Total / 2;
+        }
+
+        // One key may be far longer than a small window, so these have a limit too.
+        return pool.Available > (hasConsumers ? -Total : Total / 8);
+    }
+
+    /// <summary>Whether dead letters that take so many bytes may be added.</summary>
+    public bool MayAdd(long bytes) => bytes < SmallWindow || bytes < pool.Available - (Total / 4);
+
+    /// <summary>
+    /// Whether a window of a size may load one more saved event. That may overdraw the pool: the former leader had
+    /// memory for it, and other windows have merely loaded first here.
+    /// </summary>
+    public bool MayLoad(long bytes) => bytes < SmallWindow || pool.Available > -Total / 2;
+
+    /// <summary>Releases the reservation for good.</summary>
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _reserved.Dispose();
+    }
+}

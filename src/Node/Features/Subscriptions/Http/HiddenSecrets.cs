@@ -1,0 +1,52 @@
+using System.Text.Json;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Redacts the body of a subscription request for the audit log. Only members that are known to hold no secret keep
+/// their values, because a misplaced or misspelt secret is logged before the request is rejected.
+/// </summary>
+internal static class HiddenSecrets
+{
+    private const string Hidden = "(hidden)";
+
+    private static readonly HashSet<string> _shown =
+    [
+        "table", "prefix", "on", "where", "changed", "order", "by", "origin", "from", "hold", "claimFor", "retries",
+        "onFailure", "format", "dead", "timeout", "concurrency", "most", "owner",
+    ];
+
+    /// <summary>Writes a body without its secrets.</summary>
+    public static void Write(Utf8JsonWriter json, JsonElement body)
+    {
+        if (body.ValueKind != JsonValueKind.Object)
+        {
+            json.WriteStringValue(Hidden);
+            return;
+        }
+
+        json.WriteStartObject();
+        foreach (var member in body.EnumerateObject())
+        {
+            json.WritePropertyName(member.Name);
+            if (member.Name == "push")
+            {
+                Write(json, member.Value);
+            }
+            else if (_shown.Contains(member.Name) || (member.Name == "url" && IsPlainAddress(member.Value)))
+            {
+                member.Value.WriteTo(json);
+            }
+            else
+            {
+                json.WriteStringValue(Hidden);
+            }
+        }
+
+        json.WriteEndObject();
+    }
+
+    private static bool IsPlainAddress(JsonElement url) => url.ValueKind == JsonValueKind.String
+        && Uri.TryCreate(url.GetString(), UriKind.Absolute, out var address)
+        && address is { Scheme: "http" or "https", UserInfo: "" };
+}

@@ -1,0 +1,187 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// The HTTP handlers under <c>/v1/subscriptions</c>. They parse the requests, and pass them to <c>Api</c>.
+/// </summary>
+internal static class SubscriptionCalls
+{
+    /// <summary>The default number of events in a claim, and of dead letters on a page.</summary>
+    public const int UsualCount = 100;
+
+    private const int LongestDefinition = 64 << 10;
+    private const int LongestSettlement = 1 << 20;
+
+    private delegate ValueTask JsonHandler(string name, JsonElement json, byte[] body);
+
+    public static ValueTask ListAsync(Call call) =>
+        call.Query.RefuseRest() is { } problem ? call.RefuseAsync(problem) : SubscriptionRequests.ListAsync(call);
+
+    public static ValueTask ShowAsync(Call call) => WithName(call, SubscriptionRequests.ShowAsync);
+
+    public static ValueTask PauseAsync(Call call) => WithName(call, SubscriptionRequests.PauseAsync);
+
+    public static ValueTask ResumeAsync(Call call) => WithName(call, SubscriptionRequests.ResumeAsync);
+
+    public static ValueTask DiscardAsync(Call call) => WithName(call, SubscriptionRequests.DiscardLettersAsync);
+
+    public static ValueTask DeleteAsync(Call call) =>
+        WithName(call, static (request, name) => WritePath.RunAsync(request, new SubscriptionRemoval(name), default));
+
+    public static ValueTask PutAsync(Call call) => WithJsonAsync(call, LongestDefinition, (name, json, body) =>
+        SubscriptionInput.Read(json, out var input) is { } fault
+            ? call.RefuseAsync(Refusals.OfInput(fault))
+            : WritePath.RunAsync(call, new SubscriptionPut(name, input), body));
+
+    public static ValueTask SettleAsync(Call call) =>
+        WithJsonAsync(
+            call, LongestSettlement, (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body));
+
+    public static ValueTask ExtendAsync(Call call) =>
+        WithJsonAsync(
+            call, LongestDefinition, (name, json, body) => WorkerRequests.ExtendAsync(call, name, json, body));
+
+    public static ValueTask ReplayAsync(Call call) => WithJsonAsync(call, LongestDefinition, (name, json, body) =>
+    {
+        var reader = new ObjectReader(json);
+        var (isStated, isDead) = (reader.Has("from"), reader.Switch("dead"));
+        var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
+        var from = reader.Whole("from", 0, Operation.Compact.HighestRaise);
+        reader.End();
+        if (isStated == isDead || word is not (null or "now"))
+        {
+            reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
+        }
+
+        if (reader.Fault is { } fault)
+        {
+            return call.RefuseAsync(Refusals.OfInput(fault));
+        }
+
+        return isDead
+            ? SubscriptionRequests.ReplayLettersAsync(call, name, body)
+            : WritePath.RunAsync(call, new SubscriptionReplay(name, from), body);
+    });
+
+    public static ValueTask SecretAsync(Call call)
+    {
+        if (call.Http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpRequestBodyDetectionFeature>()
+            is { CanHaveBody: false } || call.Request.ContentLength == 0)
+        {
+            return WithName(
+                call, static (request, name) => WritePath.RunAsync(request, new SecretChange(name, null), default));
+        }
+
+        return WithJsonAsync(call, LongestDefinition, (name, json, body) =>
+        {
+            var reader = new ObjectReader(json);
+            var key = PushInput.ReadKey(reader);
+            reader.End();
+            return reader.Fault is { } fault
+                ? call.RefuseAsync(Refusals.OfInput(fault))
+                : WritePath.RunAsync(call, new SecretChange(name, key), body);
+        });
+    }
+
+    public static ValueTask TakeAsync(Call call)
+    {
+        var (options, worker) = (call.Options, call.Query.Take("worker"));
+        var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MostEvents, out var most);
+        if (worker?.Length > FieldLimits.MaximumOwnerLength)
+        {
+            problem ??= Problem.Malformed("worker", $"worker has at most {FieldLimits.MaximumOwnerLength} characters");
+        }
+
+        if ((problem ?? call.Query.RefuseRest("worker", "most")) is { } wrong)
+        {
+            return call.RefuseAsync(wrong);
+        }
+
+        var wait = options.WaitParameter ?? TimeSpan.Zero;
+        if (options.WaitParameter is not null && !options.IsForwarded)
+        {
+            // The wait is for events. Saving the claim gets its own time in addition.
+            var both = wait + call.Api.Options.Wait;
+            options.Wait = both < RequestOptions.LongestWait ? both : RequestOptions.LongestWait;
+        }
+
+        return WithName(
+            call, (request, name) => WorkerRequests.TakeAsync(request, name, most, wait, () => Recheck(call)));
+    }
+
+    public static ValueTask ListLettersAsync(Call call)
+    {
+        var after = call.Query.Take("after");
+        var problem = ReadCount("limit", call.Query.Take("limit"), SubscriptionRequests.MostLetters, out var most);
+        if (after is not null && EventIds.Parse(after, out _) is { } wrong)
+        {
+            problem ??= Problem.Malformed("after", $"after {wrong}");
+        }
+
+        return problem is not null
+            ? call.RefuseAsync(problem)
+            : WithName(call, (request, name) => SubscriptionRequests.ListLettersAsync(request, name, after, most));
+    }
+
+    private static Problem? Recheck(Call call)
+    {
+        if (call.Api.Authenticator is not { } authenticator)
+        {
+            return null;
+        }
+
+        var caller = authenticator.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security));
+        call.Caller = caller ?? call.Caller;
+        return caller is null ? new Problem(ProblemCode.Unauthenticated, "the token was revoked meanwhile") : null;
+    }
+
+    private static Problem? ReadCount(string name, string? text, int most, out int count)
+    {
+        var read = text is not null ? Numbers.Read(text, 1, most) : UsualCount;
+        count = (int)(read ?? 0);
+        return read is null ? Problem.Malformed(name, $"{name} is a whole number from 1 to {most}") : null;
+    }
+
+    private static ValueTask WithName(Call call, Func<RequestContext, string, ValueTask> answer) =>
+        Check(call, out var name) is { } problem ? call.RefuseAsync(problem) : answer(call, name);
+
+    private static async ValueTask WithJsonAsync(Call call, int longest, JsonHandler answer)
+    {
+        var (problem, request) = Check(call, out var name) is { } wrong
+            ? (wrong, null)
+            : await JsonRequest.ReadAsync(call, longest, JsonRequest.Types);
+        using (request)
+        {
+            await (problem is not null ? call.RefuseAsync(problem) : answer(name, request!.Json, request.Body));
+        }
+    }
+
+    private static Problem? Check(Call call, out string name)
+    {
+        var rest = call.Target.Path.AsSpan(SubscriptionRoutes.Root.Length + 1);
+        var text = rest.IndexOf('/') is >= 0 and var end ? rest[..end] : rest;
+        name = PercentEncoding.Decode(text) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
+        if (!NodeName.IsValid(name) || !char.IsAsciiLetterOrDigit(name[0]))
+        {
+            return Problem.Malformed(
+                "name", $"name is no name of a subscription: {NodeName.Form}, with a letter or a digit first");
+        }
+
+        return call.Query.RefuseRest() ?? call.Options switch
+        {
+            { Condition: { } header } when call.IsWrite =>
+                Problem.Malformed(header, $"{header} is about a row; a subscription has no entity tag"),
+            { Durability: Durability.Leader } when call.IsWrite =>
+                Problem.Malformed(HeaderNames.Durability, "a subscription's progress must not be lost: quorum or all"),
+            _ => null,
+        };
+    }
+}

@@ -1,0 +1,65 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Http.Access;
+using static RaftCluster.Node.Http.RouteVerb;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// The routes of subscriptions. They require only the right to read, because <c>Api</c> checks access against the rows
+/// that each subscription covers.
+/// </summary>
+internal static class SubscriptionRoutes
+{
+    /// <summary>The path of the list.</summary>
+    public const string Root = "/v1/subscriptions";
+
+    private const string One = Root + "/{name}";
+
+    /// <summary>All routes of subscriptions.</summary>
+    public static Route[] All { get; } =
+    [
+        Of(Root, Get(SubscriptionCalls.ListAsync, SubscriptionSpec.List)),
+        Of(
+            One,
+            Get(SubscriptionCalls.ShowAsync, SubscriptionSpec.Get),
+            Put(Audited.As("subscription.define", SubscriptionCalls.PutAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Put),
+            Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)),
+        Of(One + "/take", Open(Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take))),
+        Of(One + "/settle", Post(SubscriptionCalls.SettleAsync, SubscriptionSpec.Settle)),
+        Of(One + "/extend", Post(SubscriptionCalls.ExtendAsync, SubscriptionSpec.Extend)),
+        Of(One + "/pause",
+            Post(Audited.As("subscription.pause", SubscriptionCalls.PauseAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Pause)),
+        Of(One + "/resume",
+            Post(Audited.As("subscription.resume", SubscriptionCalls.ResumeAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Resume)),
+        Of(One + "/replay",
+            Post(Audited.As("subscription.replay", SubscriptionCalls.ReplayAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Replay)),
+        new(One + "/secret",
+            Post(Audited.As("subscription.secret", SubscriptionCalls.SecretAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Secret)),
+        Of(
+            One + "/dead",
+            Get(SubscriptionCalls.ListLettersAsync, SubscriptionSpec.ListLetters),
+            Delete(Audited.As("subscription.discard", SubscriptionCalls.DiscardAsync), SubscriptionSpec.Discard)),
+    ];
+
+    /// <summary>The route of a path; null when it is none of these.</summary>
+    public static Route? Find(string path)
+    {
+        if (!path.StartsWith(Root + "/", StringComparison.Ordinal))
+        {
+            return path == Root ? All[0] : null;
+        }
+
+        var end = path.IndexOf('/', Root.Length + 1);
+        var wanted = end < 0 ? One : One + path[end..];
+        return Array.Find(All, route => route.Path == wanted);
+    }
+
+    private static Route Of(string path, params RouteVerb[] verbs) =>
+        new(path, verbs) { ToRead = Right.Read, ToWrite = Right.Read, Limit = EarlyRefusal.OfNone };
+}

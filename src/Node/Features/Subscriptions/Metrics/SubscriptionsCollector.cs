@@ -1,0 +1,34 @@
+using RaftCluster.Node.Operations.Metrics;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>Collects the metrics of subscriptions, on the leader.</summary>
+/// <param name="survey">Returns the subscriptions' status; empty on a node that does not lead.</param>
+internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus>> survey) : ICollector
+{
+    /// <inheritdoc/>
+    public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
+    {
+        foreach (var status in survey())
+        {
+            var name = status.Name;
+            var state = status.State switch
+            {
+                SubscriptionState.Active => "active",
+                SubscriptionState.Paused => "paused",
+                _ => "lost",
+            };
+            sheet.Set(SubscriptionSeries.State, 1, name, state);
+            sheet.Set(SubscriptionSeries.Lag, status.Lag.Seconds, name);
+            sheet.Set(SubscriptionSeries.Backlog, status.Lag.Revisions, name);
+            sheet.Set(SubscriptionSeries.Failing, status.FailingSeconds ?? 0, name);
+            sheet.Set(SubscriptionSeries.DeadLetters, status.Dead, name);
+            sheet.Set(SubscriptionSeries.Held, status.Held?.Seconds ?? 0, name);
+            sheet.Set(SubscriptionSeries.HoldUse, status.Held is { } held ? held.Seconds / held.LimitSeconds : 0, name);
+            sheet.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Delivered, name, "delivered");
+            sheet.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Failed, name, "failed");
+        }
+
+        return default;
+    }
+}

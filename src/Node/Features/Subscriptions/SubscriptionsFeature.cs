@@ -1,0 +1,68 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Subscriptions.Webhooks;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Operations.Metrics;
+using RaftCluster.Node.Operations.Retention;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>Subscriptions: the leader delivers changes to workers and webhooks.</summary>
+internal sealed class SubscriptionsFeature : IFeature
+{
+    private SubscriptionKeeper _subscriptions = null!;
+
+    /// <inheritdoc/>
+    public IReadOnlyList<Route> Routes => SubscriptionRoutes.All;
+
+    /// <inheritdoc/>
+    public IReadOnlyList<SeriesDefinition> Series => SubscriptionSeries.All;
+
+    /// <inheritdoc/>
+    public void Register(HttpServices node, ILoggerFactory logging)
+    {
+        var options = node.Options;
+        var services = new SubscriptionServices(
+            node.Consensus,
+            node.Feeds,
+            node.Definitions,
+            node.Budgets,
+            node.History.ClusterId,
+            node.Time,
+            logging.CreateLogger("RaftCluster.Node.Subscriptions"),
+            () => HeldHistory.IsDiskLow(node.Consensus, node.Space?.Look()))
+        {
+            // A limit of revisions can drop history of any age.
+            KeptHistory = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
+        };
+        _subscriptions = new SubscriptionKeeper(services)
+        {
+            Pusher = new WebhookPusher(options, node.Budgets, node.Time),
+        };
+        node.Add(_subscriptions);
+        node.HistoryHolders.Add(new SubscriptionHolds(_subscriptions));
+
+        var metrics = node.Diagnosis.Metrics;
+        metrics.Add(metrics.Define(Series), new SubscriptionsCollector(_subscriptions.Survey));
+    }
+
+    /// <inheritdoc/>
+    public Route? FindRoute(Call call) => SubscriptionRoutes.Find(call.Target.Path);
+
+    /// <inheritdoc/>
+    public ValueTask? TryRespond(Call call, Result result) => result switch
+    {
+        EventsTaken taken => SubscriptionAnswers.ShowAsync(call, taken),
+        ClaimKept kept => SubscriptionAnswers.ShowAsync(call, kept),
+        SubscriptionDefined defined => SubscriptionAnswers.ShowAsync(call, defined),
+        SubscriptionFound found => SubscriptionAnswers.ShowAsync(call, found),
+        SubscriptionsListed listed => SubscriptionAnswers.ShowAsync(call, listed),
+        LettersListed listed => SubscriptionAnswers.ShowAsync(call, listed),
+        _ => null,
+    };
+
+    /// <inheritdoc/>
+    public void Start() => _subscriptions.Start();
+
+    /// <inheritdoc/>
+    public ValueTask StopAsync() => _subscriptions.DisposeAsync();
+}

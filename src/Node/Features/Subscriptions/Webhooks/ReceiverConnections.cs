@@ -1,0 +1,138 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
+
+/// <summary>A sender with its one socket, and their reservations in the node's budgets.</summary>
+internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Socket, Reservation? Memory) : IDisposable
+{
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        Sender.Dispose();
+        Socket.Dispose();
+        Memory?.Dispose();
+    }
+}
+
+/// <summary>
+/// The connection pool of one push. It queues for its first socket. It gets further ones only while enough are left for
+/// other pushes' first sockets, so receivers that hang can't starve one that responds. One task rents connections, and
+/// any task may return them.
+/// </summary>
+/// <param name="name">The subscription.</param>
+/// <param name="maximum">The maximum number of connections.</param>
+/// <param name="budgets">The node's budgets.</param>
+/// <param name="newSender">Makes a sender.</param>
+internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets budgets, Func<WebhookSender> newSender)
+{
+    /// <summary>About how much memory a connection takes with TLS.</summary>
+    private const int ConnectionBytes = 48 << 10;
+
+    /// <summary>
+    /// The owner of the memory of all pushes' connections, so that together they leave half of it to events.
+    /// </summary>
+    private const string MemoryOwner = "/connections";
+
+    /// <summary>How often it checks for sockets that other pushes have released.</summary>
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new();
+    private readonly Stack<ReceiverConnection> _idle = new();
+    private readonly Signal _returned = new();
+    private int _count;
+
+    private bool HasSpareSockets => !Sockets.HasWaiters
+        && Sockets.Available > Math.Min(SubscriptionKeeper.Most, (Sockets.Used + Sockets.Available) / 2);
+
+    private MemoryBudget Sockets => budgets.WebhookSockets;
+
+    /// <summary>Waits for a connection that no request uses.</summary>
+    public async ValueTask<ReceiverConnection> RentAsync(CancellationToken cancellation)
+    {
+        while (true)
+        {
+            var returned = _returned.Next;
+            lock (_gate)
+            {
+                if (_idle.TryPop(out var idle))
+                {
+                    return idle;
+                }
+
+                if (_count == 0)
+                {
+                    break;
+                }
+
+                if (TryOpenAnother() is { } another)
+                {
+                    return another;
+                }
+            }
+
+            await returned.WaitAsync(_pollInterval, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
+        }
+
+        var socket = await Sockets.ReserveAsync(1, name, cancellation);
+        lock (_gate)
+        {
+            _count++;
+            return new ReceiverConnection(newSender(), socket, Memory: null);
+        }
+    }
+
+    /// <summary>Takes a connection back. It stays open if it works and no other push needs its socket.</summary>
+    public void Return(ReceiverConnection connection, bool works)
+    {
+        lock (_gate)
+        {
+            if (works && !Sockets.HasWaiters)
+            {
+                _idle.Push(connection);
+            }
+            else
+            {
+                Close(connection);
+            }
+        }
+
+        _returned.Raise();
+    }
+
+    /// <summary>Closes the connections that no request uses.</summary>
+    public void CloseIdle()
+    {
+        lock (_gate)
+        {
+            while (_idle.TryPop(out var idle))
+            {
+                Close(idle);
+            }
+        }
+    }
+
+    private ReceiverConnection? TryOpenAnother()
+    {
+        if (_count >= maximum || !HasSpareSockets || Sockets.TryReserve(1, name) is not { } socket)
+        {
+            return null;
+        }
+
+        if (budgets.SubscriptionWindows.TryReserve(ConnectionBytes, MemoryOwner) is not { } memory)
+        {
+            socket.Dispose();
+            return null;
+        }
+
+        _count++;
+        return new ReceiverConnection(newSender(), socket, memory);
+    }
+
+    private void Close(ReceiverConnection connection)
+    {
+        _count--;
+        connection.Dispose();
+    }
+}

@@ -1,0 +1,196 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
+
+/// <summary>
+/// Sends signed requests to receivers. It is the only place that connects to addresses that a subscription names. It
+/// follows no redirect, uses no proxy, presents no certificate, and reads nothing of a response but its status and
+/// <c>Retry-After</c>. It has at most one socket, so it is for one request at a time.
+/// </summary>
+internal sealed class WebhookSender : IDisposable
+{
+    /// <summary>How long one of several addresses may take to accept, before the next is tried.</summary>
+    private static readonly TimeSpan _nextAddressAfter = TimeSpan.FromSeconds(2);
+
+    private static readonly TimeSpan _longestRetryAfter = TimeSpan.FromHours(24);
+    private static readonly string _agent = $"raftcluster/{Product.Version}";
+
+    private readonly AddressGuard _guard;
+    private readonly TimeProvider _time;
+    private readonly HttpMessageInvoker _http;
+    private readonly CancellationTokenSource _closed = new();
+
+    /// <param name="allowed">What the node's option allows.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
+    public WebhookSender(WebhookAllowList allowed, TimeProvider time, NameResolver? resolve = null)
+    {
+        (_guard, _time) = (new AddressGuard(allowed, resolve ?? Dns.GetHostAddressesAsync), time);
+        _http = new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+            ConnectCallback = ConnectAsync,
+            ConnectTimeout = TimeSpan.FromSeconds(30),
+            // Renew connections, so that names are resolved and certificates are checked again.
+            PooledConnectionLifetime = TimeSpan.FromMinutes(2),
+            MaxConnectionsPerServer = 1,
+            MaxResponseDrainSize = 64 << 10,
+            // The next request waits for the socket while the rest of a response is read.
+            ResponseDrainTimeout = TimeSpan.FromMilliseconds(100),
+        });
+    }
+
+    /// <summary>Makes one attempt.</summary>
+    /// <exception cref="OperationCanceledException">The caller cancelled it.</exception>
+    public async Task<DeliveryOutcome> SendAsync(
+        PushTarget target, PushSecrets secrets, PushBody body, CancellationToken cancellation)
+    {
+        using var request = Compose(target.Url, secrets, body);
+        using var limit = new CancellationTokenSource(target.Timeout, _time);
+        await using var link = cancellation.UnsafeRegister(
+            static state => ((CancellationTokenSource)state!).Cancel(), limit);
+        try
+        {
+            using var answer = await _http.SendAsync(request, limit.Token);
+            return Judge(answer);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            return new DeliveryOutcome.Failed("the receiver did not answer within the time limit");
+        }
+        catch (HttpRequestException refused) when (refused.InnerException is AddressRefusedException cause)
+        {
+            return new DeliveryOutcome.Failed(cause.Message);
+        }
+        catch (HttpRequestException failed)
+        {
+            return new DeliveryOutcome.Failed(Explain(failed));
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        // Otherwise the handler would keep connecting after the request was cancelled, with a socket that no budget
+        // counts.
+        _closed.Cancel();
+        _http.Dispose();
+        _closed.Dispose();
+    }
+
+    /// <summary>
+    /// Describes a failure without the exception's message, which may quote what the other side sent.
+    /// </summary>
+    private static string Explain(HttpRequestException failed) => failed.HttpRequestError switch
+    {
+        HttpRequestError.NameResolutionError => "the receiver's name can't be resolved",
+        HttpRequestError.SecureConnectionError =>
+            "TLS failed: the receiver does not speak it, or its certificate is not trusted or not for this name",
+        HttpRequestError.ConnectionError when failed.InnerException is SocketException socket =>
+            $"the node can't connect to the receiver: {socket.Message}",
+        HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded =>
+            "the receiver's answer is no valid HTTP",
+        _ => "the connection ended before the receiver answered",
+    };
+
+    private HttpRequestMessage Compose(Uri url, PushSecrets secrets, PushBody body)
+    {
+        var content = new ReadOnlyMemoryContent(body.Bytes);
+        var request = new HttpRequestMessage(HttpMethod.Post, url) { Content = content };
+        foreach (var (name, value) in secrets.Headers)
+        {
+            if (!request.Headers.TryAddWithoutValidation(name, value))
+            {
+                content.Headers.TryAddWithoutValidation(name, value);
+            }
+        }
+
+        content.Headers.TryAddWithoutValidation("Content-Type", body.ContentType);
+        if (!request.Headers.NonValidated.Contains("User-Agent"))
+        {
+            request.Headers.TryAddWithoutValidation("User-Agent", _agent);
+        }
+
+        var now = _time.GetUtcNow();
+        var keys = secrets.KeysAt(now);
+        var timestamp = now.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
+        request.Headers.TryAddWithoutValidation("webhook-id", body.Id);
+        request.Headers.TryAddWithoutValidation("webhook-timestamp", timestamp);
+        request.Headers.TryAddWithoutValidation(
+            "webhook-signature", WebhookSignature.Sign(keys, body.Id, timestamp, body.Bytes.Span));
+        return request;
+    }
+
+    private DeliveryOutcome Judge(HttpResponseMessage answer)
+    {
+        var status = (int)answer.StatusCode;
+        if (answer.IsSuccessStatusCode)
+        {
+            return new DeliveryOutcome.Delivered();
+        }
+
+        if (answer.StatusCode == HttpStatusCode.Gone)
+        {
+            return new DeliveryOutcome.Gone("the receiver answered 410: it wants no more requests");
+        }
+
+        // At least a second: a date in the past must not use up all attempts at once.
+        var asked = answer.Headers.RetryAfter;
+        TimeSpan? pause = (asked?.Delta ?? (asked?.Date - _time.GetUtcNow())) is { } stated
+            ? TimeSpan.FromTicks(Math.Clamp(stated.Ticks, TimeSpan.TicksPerSecond, _longestRetryAfter.Ticks))
+            : null;
+        var hint = status is >= 300 and < 400 ? ", and the node follows no redirect" : "";
+        return new DeliveryOutcome.Failed($"the receiver answered {status}{hint}", pause) { Status = status };
+    }
+
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken timeout)
+    {
+        using var connecting = CancellationTokenSource.CreateLinkedTokenSource(timeout, _closed.Token);
+        var cancellation = connecting.Token;
+        var (addresses, refusal) = await _guard.AdmitAsync(context.InitialRequestMessage.RequestUri!, cancellation);
+        if (refusal is not null)
+        {
+            throw new AddressRefusedException(refusal);
+        }
+
+        var port = context.DnsEndPoint.Port;
+        foreach (var address in addresses[..^1])
+        {
+            using var patience = new CancellationTokenSource(_nextAddressAfter, _time);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
+            try
+            {
+                return await OpenAsync(new IPEndPoint(address, port), either.Token);
+            }
+            catch (Exception failed) when (failed is SocketException or OperationCanceledException)
+            {
+                cancellation.ThrowIfCancellationRequested();
+            }
+        }
+
+        return await OpenAsync(new IPEndPoint(addresses[^1], port), cancellation);
+    }
+
+    private static async Task<Stream> OpenAsync(IPEndPoint address, CancellationToken cancellation)
+    {
+        var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(address, cancellation);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    private sealed class AddressRefusedException(string message) : IOException(message);
+}

@@ -1,0 +1,64 @@
+using RaftCluster.Node;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Host;
+using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.Node.Operations.Supervision;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Tools.LogTool;
+using RaftCluster.Node.Tools.Offline;
+
+#if CHAOS
+RaftCluster.StateMachine.Mutant.Begin(
+    Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
+    static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow));
+#endif
+
+FileCreation.KeepFromOthers();
+if (args is ["log", ..])
+{
+    return LogCommand.Run(args.AsSpan(1), Console.OpenStandardOutput(), Console.Error, StandardOutput.IsClosed);
+}
+
+if (args is ["backup", ..])
+{
+    return await BackupCommand.RunAsync(args[1..], Console.Out, Console.Error);
+}
+
+if (args is ["recover", ..])
+{
+    return await RecoverCommand.RunAsync(args[1..], Console.Out, Console.Error);
+}
+
+if (args is ["health", ..])
+{
+    return await HealthCommand.RunAsync(args[1..], Environment.GetEnvironmentVariables(), Console.Out, Console.Error);
+}
+
+if (args is ["openapi", ..])
+{
+    return OpenApiCommand.Run(args.AsSpan(1), NodeFeatures.AllRoutes, Console.OpenStandardOutput(), Console.Error);
+}
+
+ProcessTuning.Apply();
+AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
+    FailStop.Now(ExitCode.Internal, OneLine.Of(unhandled.ExceptionObject.ToString() ?? "an unexpected exception"));
+FailStop.OnBrokenInvariants();
+
+switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))
+{
+    case OptionsRead.Asked asked:
+        Console.Out.WriteLine(asked.Text);
+        return ExitCode.Ok;
+    case OptionsRead.Sound sound:
+        return await NodeProcess.RunAsync(sound.Options, TimeProvider.System);
+    case OptionsRead.Faulty faulty:
+        foreach (var fault in faulty.Faults)
+        {
+            Console.Error.WriteLine($"raftcluster-node: {fault}");
+        }
+
+        return ExitCode.Usage;
+    default:
+        throw new System.Diagnostics.UnreachableException();
+}

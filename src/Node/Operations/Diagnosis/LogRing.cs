@@ -1,0 +1,66 @@
+using RaftCluster.Node.Platform.Logging;
+
+namespace RaftCluster.Node.Operations.Diagnosis;
+
+/// <summary>
+/// Keeps the node's newest log lines in memory, so that they can be read through the API. Their number and length are
+/// bounded.
+/// </summary>
+internal sealed class LogRing(TimeProvider time) : ILoggerProvider
+{
+    /// <summary>How many lines are kept.</summary>
+    public const int Kept = 2000;
+
+    /// <summary>
+    /// Lines are truncated to this length: enough for a stack trace, but not for a large value that ended up in a
+    /// message.
+    /// </summary>
+    private const int Longest = 2000;
+
+    private readonly Lock _gate = new();
+    private readonly Queue<string> _lines = new();
+
+    /// <summary>The newest lines, the oldest of them first.</summary>
+    /// <param name="most">How many at most.</param>
+    public IReadOnlyList<string> Read(int most)
+    {
+        lock (_gate)
+        {
+            return [.. _lines.Skip(Math.Max(0, _lines.Count - most))];
+        }
+    }
+
+    /// <inheritdoc/>
+    public ILogger CreateLogger(string categoryName) => new Writer(this, categoryName);
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+    }
+
+    private void Add(string line)
+    {
+        lock (_gate)
+        {
+            _lines.Enqueue(line.Length > Longest ? line[..Longest] + "…" : line);
+            if (_lines.Count > Kept)
+            {
+                _lines.Dequeue();
+            }
+        }
+    }
+
+    private sealed class Writer(LogRing ring, string category) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel != LogLevel.None;
+
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+            ring.Add(LineFormatter.Format(ring.Time, logLevel, category, formatter(state, exception), exception));
+    }
+
+    private TimeProvider Time => time;
+}

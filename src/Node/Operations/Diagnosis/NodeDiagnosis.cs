@@ -1,0 +1,49 @@
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Operations.Metrics;
+
+namespace RaftCluster.Node.Operations.Diagnosis;
+
+/// <summary>The measurements and recent log lines that a node collects about itself, for troubleshooting.</summary>
+internal sealed class NodeDiagnosis(TimeProvider time)
+{
+    /// <summary>When the node started.</summary>
+    public DateTimeOffset StartedAt { get; } = time.GetUtcNow();
+
+    /// <summary>This machine's wall clock, right or wrong.</summary>
+    public DateTimeOffset Now => time.GetUtcNow();
+
+    /// <summary>The durations of the log's recent syncs, which every write waits for.</summary>
+    public LatencyWindow Syncs { get; } = new();
+
+    /// <summary>The Prometheus metrics.</summary>
+    public NodeMetrics Metrics { get; } = new();
+
+    /// <summary>The number and latency of clients' requests.</summary>
+    public RequestLoad Load { get; } = new();
+
+    /// <summary>Its newest log lines.</summary>
+    public LogRing Log { get; } = new(time);
+
+    /// <summary>Records a sync of the log.</summary>
+    /// <param name="took">How long it took.</param>
+    /// <param name="bytes">How many bytes were synced.</param>
+    public void Synced(TimeSpan took, long bytes)
+    {
+        Syncs.Add(took);
+        Metrics.Synced(took, bytes);
+    }
+
+    /// <summary>Where the system takes its time from, as Linux names it; null elsewhere.</summary>
+    public static string? ClockSource()
+    {
+        const string name = "/sys/devices/system/clocksource/clocksource0/current_clocksource";
+        try
+        {
+            return File.Exists(name) ? File.ReadAllText(name).Trim() : null;
+        }
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+}

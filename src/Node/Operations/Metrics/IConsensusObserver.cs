@@ -1,0 +1,14 @@
+namespace RaftCluster.Node.Operations.Metrics;
+
+/// <summary>Receives the durations that consensus measures, to publish them under other names.</summary>
+internal interface IConsensusObserver
+{
+    /// <summary>The log was synced.</summary>
+    void Synced(TimeSpan took);
+
+    /// <summary>An entry was applied.</summary>
+    void Applied(TimeSpan took);
+
+    /// <summary>A member responded to a heartbeat.</summary>
+    void Answered(string member, TimeSpan took);
+}

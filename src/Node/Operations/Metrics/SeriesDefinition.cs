@@ -1,0 +1,30 @@
+namespace RaftCluster.Node.Operations.Metrics;
+
+/// <summary>The Prometheus type of a metric.</summary>
+internal enum SeriesKind
+{
+    /// <summary>It only grows. A restart of the node resets it.</summary>
+    Counter,
+
+    /// <summary>It goes up and down.</summary>
+    Gauge,
+
+    /// <summary>It counts observations, such as durations, in buckets.</summary>
+    Histogram,
+}
+
+/// <summary>The definition of one metric.</summary>
+/// <param name="Kind">Its Prometheus type.</param>
+/// <param name="Name">Its name, by Prometheus's conventions.</param>
+/// <param name="Help">What it means, in one line.</param>
+/// <param name="Labels">The label names.</param>
+/// <param name="Most">
+/// The maximum number of label combinations; 1 without labels. For each combination, a histogram has a series per
+/// bucket and two more.
+/// </param>
+/// <param name="Buckets">A histogram's bucket bounds, in its unit.</param>
+internal sealed record SeriesDefinition(SeriesKind Kind, string Name, string Help, string[] Labels, int Most, double[] Buckets)
+{
+    /// <summary>The maximum number of time series that it produces.</summary>
+    public int MostSeries => Kind == SeriesKind.Histogram ? Most * (Buckets.Length + 3) : Most;
+}

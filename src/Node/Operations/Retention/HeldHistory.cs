@@ -1,0 +1,66 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Operations.Retention;
+
+/// <summary>
+/// How far a compaction may go while subscriptions or other sites still need history. Every compaction passes this
+/// check.
+/// </summary>
+/// <param name="Floor">The oldest revision that stays readable.</param>
+/// <param name="By">The subscriptions that keep the floor below the requested one.</param>
+internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
+{
+    /// <summary>
+    /// Lowers a floor to the held history. Each subscription or site holds history only up to a maximum age, and none
+    /// does on a low disk.
+    /// </summary>
+    /// <param name="rows">A view.</param>
+    /// <param name="features">The features that hold history.</param>
+    /// <param name="floor">The requested floor.</param>
+    /// <param name="now">The cluster's time.</param>
+    /// <param name="isDiskLow">Whether a voter's disk is low.</param>
+    /// <param name="siteBacklog">For how long other sites hold history; null where they do not.</param>
+    public static HeldHistory Of(
+        IRowReader rows, IEnumerable<IHistoryHolder> features, long floor, DateTimeOffset now, bool isDiskLow,
+        TimeSpan? siteBacklog = null)
+    {
+        if (isDiskLow)
+        {
+            return new HeldHistory(floor, []);
+        }
+
+        var (lowest, holders) = (floor, new List<string>());
+        if (siteBacklog is { } backlog && SiteBacklog.OldestNeeded(rows) is { } unconfirmed)
+        {
+            lowest = Keep(unconfirmed, backlog);
+        }
+
+        foreach (var hold in features.SelectMany(feature => feature.HoldsIn(rows)))
+        {
+            var kept = hold.OldestNeeded is { } oldest ? Keep(oldest, hold.MaxAge) : floor;
+            if (kept < floor)
+            {
+                lowest = Math.Min(lowest, kept);
+                holders.Add(hold.Name);
+            }
+        }
+
+        return new HeldHistory(lowest, holders);
+
+        long Keep(long needed, TimeSpan limit) =>
+            needed < floor ? Math.Clamp(FloorOf(rows, new RetentionPolicy(limit, null), now), needed, floor) : floor;
+    }
+
+    /// <summary>The oldest revision that a policy retains, ignoring held history.</summary>
+    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) => policy.FloorOf(
+        rows.OldestRevision, rows.Position.Revision,
+        revision => UnixTime.FromMicroseconds(ChangeTimes.Of(rows, revision)),
+        now);
+
+    /// <summary>Whether this node's disk is low, or another voter has reported a low disk.</summary>
+    public static bool IsDiskLow(IClusterStatus cluster, Room? own) => own is { IsLow: true }
+        || cluster.Status.Members.Any(static one => one is { Room.IsLow: true, Configured.Role: MemberRole.Voter });
+}

@@ -1,0 +1,275 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Space;
+using RaftCluster.Shared;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Operations.Retention;
+
+/// <summary>
+/// Keeps the history of rows from growing without bound. The leader periodically proposes a compaction, which sets the
+/// oldest readable revision (the floor) alike on every node. Each node then removes the older data by itself, in small
+/// background steps, and reclaims the disk space.
+/// </summary>
+public sealed partial class HistoryRetention : IAsyncDisposable
+{
+    /// <summary>How often the leader checks whether history has grown too old.</summary>
+    public static readonly TimeSpan Look = TimeSpan.FromSeconds(10);
+
+    /// <summary>The minimum pause between attempts to reclaim space on a low disk.</summary>
+    public static readonly TimeSpan AgainWhenLow = TimeSpan.FromSeconds(2);
+
+    /// <summary>The pause between attempts to reclaim space on a disk that is not low.</summary>
+    public static readonly TimeSpan Again = TimeSpan.FromMinutes(1);
+
+    /// <summary>The interval between sweep steps while there is something to remove.</summary>
+    public static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>How often an idle node checks whether there is something to remove.</summary>
+    public static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The sweep rate is multiplied by this on a low disk. Free space then matters more than the latency of writes,
+    /// most of which are rejected.
+    /// </summary>
+    private const int HurryWhenLow = 10;
+
+    /// <summary>
+    /// After rewriting files to speed up lists, the node pauses this many times as long as that took, which bounds the
+    /// cost.
+    /// </summary>
+    private const int RestAfterTidying = 20;
+
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
+
+    private readonly RetentionPolicy _policy;
+    private readonly IReadOnlyList<IHistoryHolder> _holders;
+    private readonly long _most;
+    private readonly IConsensus _consensus;
+    private readonly IStateMachine _store;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly Action<StorageException> _fail;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+    private readonly Func<Room>? _room;
+    private readonly DiskBudget _budget;
+    private long _swept = -1;
+    private (long Revision, long Floor) _given;
+    private long _givenAt;
+    private TimeSpan _pause = AgainWhenLow;
+    private bool _toldTooLittle;
+    private volatile bool _isSettling;
+
+    /// <summary>Starts the background tasks.</summary>
+    /// <param name="policy">How much history is kept.</param>
+    /// <param name="holders">The features that hold history beyond the policy.</param>
+    /// <param name="rate">The maximum number of versions and changes removed per second.</param>
+    /// <param name="consensus">The consensus layer.</param>
+    /// <param name="store">The rows.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="logger">The logger.</param>
+    /// <param name="room">Reads the free disk space; null if that is not monitored.</param>
+    /// <param name="budget">
+    /// Makes the stores on the disk reclaim space one at a time; null if this is the only store.
+    /// </param>
+    /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
+    public HistoryRetention(
+        RetentionPolicy policy,
+        IReadOnlyList<IHistoryHolder> holders,
+        int rate,
+        IConsensus consensus,
+        IStateMachine store,
+        TimeProvider time,
+        ILogger logger,
+        Action<StorageException>? fail = null,
+        Func<Room>? room = null,
+        DiskBudget? budget = null)
+    {
+        _budget = budget ?? new DiskBudget();
+        (_policy, _consensus, _store, _time, _logger) = (policy, consensus, store, time, logger);
+        _fail = fail ?? consensus.Fail;
+        _holders = holders;
+        _room = room;
+        _givenAt = time.GetTimestamp();
+        _most = Math.Max(1, (long)(rate * Step.TotalSeconds));
+        _running = Task.WhenAll(
+            WhileLeading.RunAsync(
+                "history retention", consensus, (_, over) => RunAsync(Look, BoundAsync, over), _fail, _stopping.Token),
+            BackgroundTasks.RunAsync(
+                "history sweep", OnFailure.Restart, stop => RunAsync(Step, SweepAsync, stop), _stopping.Token),
+            BackgroundTasks.RunAsync(
+                "store tidying", OnFailure.Restart, stop => RunAsync(Rest, TidyAsync, stop), _stopping.Token));
+    }
+
+    /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
+    internal long Swept => Volatile.Read(ref _swept);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    /// <summary>Runs an action repeatedly. Each run returns the delay until the next.</summary>
+    private async Task RunAsync(TimeSpan first, Func<ValueTask<TimeSpan>> act, CancellationToken end)
+    {
+        using var timer = new PeriodicTimer(first, _time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(end))
+            {
+                timer.Period = await act();
+            }
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested)
+        {
+            // The node is stopping, or no longer leads.
+        }
+        catch (StorageException failed)
+        {
+            _fail(failed);
+        }
+    }
+
+    private async ValueTask<TimeSpan> BoundAsync()
+    {
+        if (FloorToKeep() is not { } floor)
+        {
+            return Look;
+        }
+
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        using var limit = _time.CreateTimer(static source => ((CancellationTokenSource)source!).Cancel(), expiry, _timeLimit, Timeout.InfiniteTimeSpan);
+        // If the proposal is rejected or its outcome unknown, the next check on the leader tries again.
+        if (await _consensus.ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(floor)), Durability.Quorum, expiry.Token) is Proposal.Done)
+        {
+            LogBound(_logger, floor);
+        }
+
+        return Look;
+    }
+
+    private long? FloorToKeep()
+    {
+        using var view = _store.Read();
+        var floor = Compaction.FloorOf(
+            view, _holders, _policy, _time.GetUtcNow(), HeldHistory.IsDiskLow(_consensus, _room?.Invoke()));
+        return floor > view.OldestRevision ? floor : null;
+    }
+
+    private async ValueTask<TimeSpan> SweepAsync()
+    {
+        long floor, revision;
+        using (var view = _store.Read())
+        {
+            (floor, revision) = (view.OldestRevision, view.Position.Revision);
+        }
+
+        _isSettling &= !_store.IsSettled;
+        if (_store.IsSettled && floor == _swept)
+        {
+            await GiveBackAsync(revision, floor);
+            return Rest;
+        }
+
+        // Reads the disk, which may take a while.
+        var room = _room?.Invoke();
+        var most = room is { IsLow: true } ? _most * HurryWhenLow : _most;
+        if (!_store.IsSettled)
+        {
+            var left = room is null ? long.MaxValue : room.Free - room.Reserve - room.Working;
+            var settled = await Task.Run(() => _store.Settle(most, left, _stopping.Token));
+            _isSettling = settled > 0 && !_store.IsSettled;
+            if (settled > 0)
+            {
+                _given = default; // There is new space to reclaim.
+                return Step;
+            }
+
+            if (floor == _swept)
+            {
+                await GiveBackAsync(revision, floor);
+                return Rest;
+            }
+        }
+
+        var removed = await Task.Run(() => _store.SweepHistory(most, _stopping.Token));
+        if (removed < most && !_stopping.IsCancellationRequested)
+        {
+            Volatile.Write(ref _swept, floor);
+            LogSwept(_logger, floor);
+        }
+
+        return Step;
+    }
+
+    /// <summary>Rewrites files in which many rows were removed, unless more are about to be removed.</summary>
+    private async ValueTask<TimeSpan> TidyAsync()
+    {
+        if (_isSettling)
+        {
+            return Rest;
+        }
+
+        var begun = _time.GetTimestamp();
+        var isDone = await Task.Run(
+            () => _store.Tidy(() => _room?.Invoke() is { } room ? room.Free - room.Reserve : long.MaxValue));
+        var pause = isDone ? _time.GetElapsedTime(begun) * RestAfterTidying : Rest;
+        return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, Rest.Ticks, Again.Ticks));
+    }
+
+    /// <summary>Reclaims disk space, once everything that can be removed is removed.</summary>
+    private async ValueTask GiveBackAsync(long revision, long floor)
+    {
+        if (_room is not { } room || _given == (revision, floor) || _time.GetElapsedTime(_givenAt) < _pause)
+        {
+            return; // Regardless of the free space, so the disk need not be checked.
+        }
+
+        var isLow = room().IsLow;
+        if (_time.GetElapsedTime(_givenAt) < (isLow ? _pause : Again)
+            || (isLow ? _given == (revision, floor) : _given.Floor == floor))
+        {
+            return;
+        }
+
+        var before = room().Free;
+        bool GiveBack() => _store.GiveBack(() => room().Free, all: isLow, _stopping.Token);
+        if (await Task.Run(() => _budget.TryGiveBack(GiveBack)) is not { } whole)
+        {
+            return;
+        }
+
+        _givenAt = _time.GetTimestamp();
+        _given = whole ? (revision, floor) : default;
+        // A failed attempt still costs reading the data, so back off.
+        _pause = whole ? AgainWhenLow : Backoff.Next(_pause, Again);
+        if (isLow && whole)
+        {
+            LogGivenBack(_logger, before, room().Free);
+        }
+
+        if (isLow && !whole && !_toldTooLittle)
+        {
+            LogTooLittle(_logger, room().Free);
+        }
+
+        _toldTooLittle = !whole;
+    }
+
+    [LoggerMessage(1403, LogLevel.Information, "rewrote what was removed, since the disk is low: {Before} bytes were left, {After} are now")]
+    private static partial void LogGivenBack(ILogger logger, long before, long after);
+
+    [LoggerMessage(1404, LogLevel.Warning, "not all that was removed could be rewritten yet, with {Free} bytes left: it is tried again")]
+    private static partial void LogTooLittle(ILogger logger, long free);
+
+    [LoggerMessage(1401, LogLevel.Information, "history is kept from revision {Floor} on")]
+    private static partial void LogBound(ILogger logger, long floor);
+
+    [LoggerMessage(1402, LogLevel.Debug, "removed what is older than revision {Floor}")]
+    private static partial void LogSwept(ILogger logger, long floor);
+}

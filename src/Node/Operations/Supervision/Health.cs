@@ -1,0 +1,140 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Operations.Supervision;
+
+/// <summary>The result of one readiness check.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Wrong">Why it fails; null if it passes.</param>
+internal readonly record struct Check(string Name, string? Wrong);
+
+/// <summary>Runs the readiness checks behind <c>/readyz</c>, which decide whether the node can serve.</summary>
+/// <param name="consensus">Provides the leader and the commit index.</param>
+/// <param name="store">Provides the applied index.</param>
+/// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
+/// <param name="time">The clock.</param>
+internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
+{
+    /// <summary>How many committed entries may be unapplied on a ready node: a fraction of a second's work.</summary>
+    private const long Reach = 10_000;
+
+    /// <summary>How long the result of the disk probe is cached.</summary>
+    private static readonly TimeSpan _writableFor = TimeSpan.FromSeconds(1);
+
+    /// <summary>After this time without a response, the disk counts as hung, rather than the machine as busy.</summary>
+    internal static readonly TimeSpan HangsAfter = TimeSpan.FromSeconds(3);
+
+    private readonly Lock _trying = new();
+    private Task<string?>? _try;
+    private long _triedAt;
+    private string? _notWritable;
+
+    /// <summary>How long the caller that starts a disk probe waits for it.</summary>
+    internal TimeSpan TimeLimit { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>Set when the node is stopping. It still responds, but should get no new clients.</summary>
+    public bool IsStopping { get; set; }
+
+    /// <summary>
+    /// Cancelled when the node is about to exit. Requests that are still waiting then end as if they had timed out.
+    /// </summary>
+    public CancellationToken Ending { get; init; }
+
+    /// <summary>
+    /// Counts the tables without a leader whose local replica is being filled; null if there is no table without a
+    /// leader.
+    /// </summary>
+    public Func<int?> IncompleteCopies { get; init; } = static () => null;
+
+    /// <summary>Whether this node's disk is low. Its replica then accepts no rows.</summary>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
+    /// <summary>Says why this node can't forward requests to a leader; null when it can.</summary>
+    public Func<string, string?> WhyNotForward { get; init; } = static _ => null;
+
+    /// <summary>
+    /// The checks that must pass for this node to serve tables without a leader, which need no Raft log.
+    /// </summary>
+    public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
+
+    /// <summary>The checks that must pass for this node to serve.</summary>
+    /// <param name="triesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
+    public Check[] Checks(bool triesDisk = true)
+    {
+        var status = consensus.Status;
+        var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
+        var behind = status.CommitIndex - applied;
+
+        // A follower that waits for a snapshot does not know the commit index.
+        var snapshot = status.Members.FirstOrDefault(one => one.Member.Id == status.Self.Id)?.Snapshot;
+        return
+        [
+            new("running", IsStopping ? "the node stops" : null),
+            new("leader", status.Leader is null
+                ? "no leader is known"
+                : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id)),
+            new("rebuilt", status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
+                : status.IsNew ? "this node is new, and has yet to catch up with the others"
+                : null),
+            new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
+            new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
+            new("store", triesDisk ? Writable() : null),
+            // This must come after "rebuilt", because only a node that has caught up knows all tables.
+            .. IncompleteCopies() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
+        ];
+    }
+
+    private static string? WhyBehind(long entries, SnapshotProgress? awaited) => awaited switch
+    {
+        { LacksRoom: true } => "this node needs a snapshot of the leader's rows, and its disk has no space for it",
+        not null => "this node needs a snapshot of the leader's rows",
+        _ => entries > Reach ? $"{entries} committed entries are not applied yet" : null,
+    };
+
+    private string? WhyUnfilled(int tables)
+    {
+        if (tables == 0)
+        {
+            return null;
+        }
+
+        var copy = $"this node's replica of {tables} of the tables without a leader";
+        return IsDiskLow()
+            ? $"the others can't fill {copy}, because its disk is low: give the disk more space"
+            : $"the others have yet to fill {copy}: see 'raftctl table copies TABLE'";
+    }
+
+    /// <summary>
+    /// Why the disk is not writable; null if it is. The result is cached for <see cref="_writableFor"/>. Only one probe
+    /// runs at a time, so a hung disk blocks just one thread, and is reported.
+    /// </summary>
+    private string? Writable()
+    {
+        Task<string?>? begun = null;
+        lock (_trying)
+        {
+            if (_try is null || (_try.IsCompleted && time.GetElapsedTime(_triedAt) >= _writableFor))
+            {
+                _triedAt = time.GetTimestamp();
+                _try = begun = Task.Run(checkWritable);
+            }
+        }
+
+        // A healthy disk responds at once. Until it does, callers get the previous result.
+        begun?.Wait(TimeLimit);
+        lock (_trying)
+        {
+            if (_try.IsCompleted)
+            {
+                _notWritable = _try.GetAwaiter().GetResult() is { } wrong ? $"not writable: {wrong}" : null;
+            }
+            else if (time.GetElapsedTime(_triedAt) is var since && since >= HangsAfter)
+            {
+                _notWritable = string.Create(CultureInfo.InvariantCulture, $"the disk has not responded for {since.TotalSeconds:0} s");
+            }
+
+            return _notWritable;
+        }
+    }
+}

@@ -1,0 +1,65 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Operations.Supervision;
+
+/// <summary>
+/// The command <c>raftcluster-node health</c>. It queries the running node that has the same options, for supervisors
+/// that can only run a program, such as a container's health check.
+/// </summary>
+internal static class HealthCommand
+{
+    /// <summary>What <c>--help</c> prints.</summary>
+    public const string Help = """
+        raftcluster-node health: asks the running node that has these options how it is
+
+        Usage: raftcluster-node health [--ready] [the node's options]
+
+        The options are the node's own, from the command line, the environment and the file; --node, --http or --members, and
+        --listen tell where it is. Without --ready it asks whether the process works (/livez), with it whether the node can
+        serve (/readyz): don't restart a node that can't; what it lacks may be the other nodes.
+        Exit codes: 0 it is healthy, 1 it is not, or does not respond within 5 s, 2 usage.
+        """;
+
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
+
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>health</c>.</param>
+    /// <param name="environment">The environment's variables.</param>
+    /// <param name="output">Standard output.</param>
+    /// <param name="error">Standard error.</param>
+    /// <returns><see cref="ExitCode.Ok"/>, <see cref="ExitCode.Usage"/>, or 1.</returns>
+    public static async Task<int> RunAsync(
+        string[] words, System.Collections.IDictionary environment, TextWriter output, TextWriter error)
+    {
+        var ready = words.Contains("--ready");
+        switch (OptionReader.Read([.. words.Where(word => word != "--ready")], environment))
+        {
+            case OptionsRead.Sound sound when NodeSecurity.Open(sound.Options.Tls, sound.Options.AdminTokenFile, TimeProvider.System, NullLogger.Instance, out var security) is var fault:
+                if (fault is not null)
+                {
+                    await error.WriteLineAsync($"raftcluster-node: {fault.Message}");
+                    return fault.Code;
+                }
+
+                using (var probe = new HealthProbe(sound.Options with { Security = security }, _timeLimit))
+                {
+                    var answer = await probe.AskAsync(ready ? HealthProbe.Ready : HealthProbe.Live, CancellationToken.None);
+                    await (answer.Passed ? output : error).WriteLineAsync(answer.Text);
+                    return answer.Passed ? ExitCode.Ok : ExitCode.Internal;
+                }
+
+            case OptionsRead.Faulty faulty:
+                foreach (var fault in faulty.Faults)
+                {
+                    await error.WriteLineAsync($"raftcluster-node: {fault}");
+                }
+
+                return ExitCode.Usage;
+            default:
+                await output.WriteLineAsync(Help);
+                return ExitCode.Ok;
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using System.Net;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Operations.Supervision;
+
+/// <summary>The result of a health probe.</summary>
+/// <param name="Passed">Whether the node is healthy.</param>
+/// <param name="Text">The response body, or why the request failed.</param>
+internal readonly record struct HealthAnswer(bool Passed, string Text);
+
+/// <summary>Queries the health endpoints of a node on this machine, at the address on which it listens.</summary>
+internal sealed class HealthProbe : IDisposable
+{
+    /// <summary>The path that reports whether the process works.</summary>
+    public const string Live = "/livez";
+
+    /// <summary>The path that reports whether the node can serve.</summary>
+    public const string Ready = "/readyz";
+
+    private readonly HttpClient _http;
+
+    /// <param name="options">The node's options.</param>
+    /// <param name="timeLimit">How long a response may take.</param>
+    public HealthProbe(NodeOptions options, TimeSpan timeLimit) =>
+        _http = new HttpClient(Handler(options.Security))
+        {
+            BaseAddress = options.Security.AddressOf(UrlOf(options.HttpEndPoint)),
+            Timeout = timeLimit,
+        };
+
+    /// <summary>Sends a probe.</summary>
+    /// <param name="path">One of <see cref="Live"/> and <see cref="Ready"/>.</param>
+    /// <param name="token">Cancels the request.</param>
+    /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
+    public async Task<HealthAnswer> AskAsync(string path, CancellationToken token)
+    {
+        try
+        {
+            using var answer = await _http.GetAsync(path, token);
+            return new HealthAnswer(answer.IsSuccessStatusCode, (await answer.Content.ReadAsStringAsync(token)).TrimEnd());
+        }
+        catch (Exception none) when (none is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
+        {
+            return new HealthAnswer(false, $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {none.Message}");
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _http.Dispose();
+
+    private static SocketsHttpHandler Handler(NodeSecurity security)
+    {
+        var handler = new SocketsHttpHandler { UseProxy = false, UseCookies = false, AllowAutoRedirect = false };
+        if (security.Certificates is { } certificates)
+        {
+            handler.SslOptions = certificates.ToItself();
+        }
+
+        return handler;
+    }
+
+    /// <summary>
+    /// The URL for a listening address. A node that listens on all addresses is queried over loopback.
+    /// </summary>
+    internal static Uri UrlOf(IPEndPoint listens)
+    {
+        var at = listens.Address;
+        at = at.Equals(IPAddress.Any) ? IPAddress.Loopback : at.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback : at;
+        return new Uri($"http://{new IPEndPoint(at, listens.Port)}");
+    }
+}

@@ -1,0 +1,70 @@
+using System.Globalization;
+using System.Net.Sockets;
+using Microsoft.Extensions.Hosting.Systemd;
+
+namespace RaftCluster.Node.Operations.Supervision;
+
+/// <summary>
+/// Reports the node's state to systemd, through the <c>NOTIFY_SOCKET</c> of a service with <c>Type=notify</c>. Without
+/// that socket it does nothing.
+/// </summary>
+/// <param name="log">Gets a warning if a notification fails.</param>
+internal sealed partial class Supervisor(ILogger log)
+{
+    private readonly SystemdNotifier _notifier = new();
+
+    /// <summary>Whether a service manager expects notifications.</summary>
+    public bool Listens => _notifier.IsEnabled;
+
+    /// <summary>
+    /// The time without a heartbeat after which systemd kills this process; null if there is no watchdog.
+    /// </summary>
+    public static TimeSpan? WatchdogTimeout { get; } = WatchdogTimeoutOf(
+        Environment.GetEnvironmentVariable("WATCHDOG_USEC"), Environment.GetEnvironmentVariable("WATCHDOG_PID"), Environment.ProcessId);
+
+    /// <summary>Sets the status text that <c>systemctl status</c> shows.</summary>
+    public void Say(string status) => Tell($"STATUS={status}");
+
+    /// <summary>Reports that the node is serving.</summary>
+    public void Ready(string status) => Tell($"READY=1\nSTATUS={status}");
+
+    /// <summary>Sends a watchdog heartbeat.</summary>
+    public void Live(string status) => Tell($"WATCHDOG=1\nSTATUS={status}");
+
+    /// <summary>Reports that the node is stopping.</summary>
+    public void Stopping(string status) => Tell($"STOPPING=1\nSTATUS={status}");
+
+    /// <summary>Parses systemd's watchdog variables.</summary>
+    /// <param name="microseconds">The variable <c>WATCHDOG_USEC</c>.</param>
+    /// <param name="process">
+    /// The variable <c>WATCHDOG_PID</c>, the process that the watchdog is for; null for any.
+    /// </param>
+    /// <param name="self">This process's id.</param>
+    internal static TimeSpan? WatchdogTimeoutOf(string? microseconds, string? process, int self) =>
+        (process is null || process == self.ToString(CultureInfo.InvariantCulture))
+        && long.TryParse(microseconds, NumberStyles.None, CultureInfo.InvariantCulture, out var timeout)
+        && timeout is > 0 and <= int.MaxValue * 1000L
+            ? TimeSpan.FromMicroseconds(timeout)
+            : null;
+
+    private void Tell(string news)
+    {
+        if (!Listens)
+        {
+            return;
+        }
+
+        try
+        {
+            _notifier.Notify(new ServiceState(news));
+        }
+        catch (SocketException deaf)
+        {
+            // Only log it. The service manager acts on missing notifications, and a serving node has no reason to exit.
+            LogDeaf(log, deaf.Message);
+        }
+    }
+
+    [LoggerMessage(31, LogLevel.Warning, "the service manager could not be notified of this node's state: {Reason}")]
+    private static partial void LogDeaf(ILogger log, string reason);
+}

@@ -1,0 +1,86 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+
+namespace RaftCluster.Node.Operations.Supervision;
+
+/// <summary>
+/// Sends periodic heartbeats, with the node's status, to the service manager. Before each one the node probes its own
+/// API through its port, as a client would, so a process that runs but does not respond sends none.
+/// </summary>
+internal sealed partial class WatchdogNotifier : IAsyncDisposable
+{
+    /// <summary>How often the status text is updated if there is no watchdog.</summary>
+    private static readonly TimeSpan _unhurried = TimeSpan.FromSeconds(5);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+
+    private WatchdogNotifier(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log) =>
+        _running = BackgroundTasks.RunAsync(
+            "watchdog", OnFailure.Restart, _ => RunAsync(options, supervisor, consensus, time, log), _stopping.Token);
+
+    /// <summary>Reports that the node is ready, and starts the heartbeats.</summary>
+    public static WatchdogNotifier Start(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
+    {
+        supervisor.Ready(Describe(options, consensus.Status));
+        return new(options, supervisor, consensus, time, log);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    /// <summary>Describes the node's state in one line.</summary>
+    internal static string Describe(NodeOptions options, ConsensusStatus status)
+    {
+        var does = status switch
+        {
+            { RebuildReason: not null } => "is being rebuilt from the others",
+            { Role: Role.Leader } => "leads",
+            { Leader.Id: var leader } => $"follows {leader}",
+            _ => "knows no leader",
+        };
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{options.Node} serves {Addresses.Show(options.Http)}, {does}, term {status.Term}{(status.IsDrained ? ", drained" : "")}");
+    }
+
+    private async Task RunAsync(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
+    {
+        if (!supervisor.Listens)
+        {
+            return;
+        }
+
+        // A third of the timeout, so that one heartbeat may be late.
+        var every = Supervisor.WatchdogTimeout / 3 ?? _unhurried;
+        using var probe = new HealthProbe(options, every);
+        using var turns = new PeriodicTimer(every, time);
+        try
+        {
+            while (await turns.WaitForNextTickAsync(_stopping.Token))
+            {
+                if ((await probe.AskAsync(HealthProbe.Live, _stopping.Token)) is { Passed: false } no)
+                {
+                    LogNoAnswer(log, options.Node, OneLine.Of(no.Text));
+                    continue;
+                }
+
+                supervisor.Live(Describe(options, consensus.Status));
+            }
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The node stops.
+        }
+    }
+
+    [LoggerMessage(32, LogLevel.Warning, "node {Node} does not respond to its own health check: {Reason}")]
+    private static partial void LogNoAnswer(ILogger log, string node, string reason);
+}

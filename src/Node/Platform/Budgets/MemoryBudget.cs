@@ -1,0 +1,345 @@
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Platform.Budgets;
+
+/// <summary>
+/// Limits the bytes or open files that requests may reserve, so that clients can't exhaust the node. Budgets form a
+/// tree: a root and its pools. A pool always has its guaranteed share, and borrows the rest from what the root has not
+/// promised to any pool. Thread-safe.
+/// </summary>
+/// <remarks>
+/// An owner is the caller that a reservation is charged to. An owner gets more only if it then holds no more than
+/// remains available. So one owner takes at most half of a pool, a second one half of the rest, and something is left
+/// for the next.
+/// </remarks>
+internal sealed class MemoryBudget
+{
+    /// <summary>
+    /// The owner that all callers without a token share, on nodes that require tokens. It gets an eighth of a pool.
+    /// </summary>
+    public const string Anonymous = "";
+
+    /// <summary>A reservation up to this size may use the part of a pool that large ones must leave.</summary>
+    public const int Small = 64 << 10;
+
+    /// <summary>One lock for a whole tree. Short requests reserve nothing, so they never take it.</summary>
+    private readonly Lock _gate;
+    private readonly MemoryBudget? _root;
+    private readonly List<MemoryBudget> _pools = [];
+    private readonly Dictionary<string, long> _owners = [];
+    private readonly LinkedList<Waiter> _waiters = [];
+    private long _used;
+    private long _rejected;
+
+    /// <summary>In a root: the sum of each pool's guarantee or use, whichever is larger.</summary>
+    private long _promised;
+
+    /// <summary>Creates a root. A root without pools can be used as a budget directly.</summary>
+    public MemoryBudget(string name, long maximum, BudgetUnit unit = BudgetUnit.Bytes)
+        : this(null, name, maximum, maximum, unit)
+    {
+    }
+
+    private MemoryBudget(MemoryBudget? root, string name, long guaranteed, long maximum, BudgetUnit unit)
+    {
+        _root = root;
+        _gate = root?._gate ?? new Lock();
+        Name = name;
+        Guaranteed = guaranteed;
+        Maximum = maximum;
+        Unit = unit;
+    }
+
+    /// <summary>Its name in metrics and messages.</summary>
+    public string Name { get; }
+
+    /// <summary>What it counts.</summary>
+    public BudgetUnit Unit { get; }
+
+    /// <summary>The amount that it can always reserve, whatever the other pools use.</summary>
+    public long Guaranteed { get; }
+
+    /// <summary>The configured maximum.</summary>
+    public long Maximum { get; }
+
+    /// <summary>While at least this much remains available, a token may hold more than its share.</summary>
+    public long Plenty { get; private init; } = long.MaxValue;
+
+    /// <summary>
+    /// The effective maximum, which is lower than <see cref="Maximum"/> if the root can't lend that much.
+    /// </summary>
+    public long Limit => _root is null
+        ? Maximum
+        : Math.Min(Maximum, Guaranteed + _root.Maximum - _root._pools.Sum(static pool => pool.Guaranteed));
+
+    /// <summary>A root's pools.</summary>
+    public IReadOnlyList<MemoryBudget> Pools => _pools;
+
+    /// <summary>What is reserved, in a root by all its pools.</summary>
+    public long Used => Volatile.Read(ref _used);
+
+    /// <summary>How many reservations were rejected.</summary>
+    public long Rejected => Volatile.Read(ref _rejected);
+
+    /// <summary>What could be reserved now; below zero while it is overdrawn.</summary>
+    public long Available
+    {
+        get
+        {
+            var used = Used;
+            if (_root is null)
+            {
+                return Maximum - used;
+            }
+
+            var borrowable = Math.Max(0, _root.Maximum - Volatile.Read(ref _root._promised));
+            return Math.Min(Maximum - used, Math.Max(0, Guaranteed - used) + borrowable);
+        }
+    }
+
+    /// <summary>Whether large reservations get nothing more.</summary>
+    public bool IsFull => Available <= KeptForSmall;
+
+    /// <summary>Whether a reservation is waiting in its queue.</summary>
+    public bool HasWaiters => _waiters.Count > 0;
+
+    /// <summary>The amount that large reservations must leave free, so that small ones still succeed.</summary>
+    public long KeptForSmall => Unit == BudgetUnit.Bytes ? Guaranteed / 4 : 0;
+
+    /// <summary>Adds a pool to a root, before anything is reserved.</summary>
+    public MemoryBudget AddPool(string name, long guaranteed, long maximum, long plenty = long.MaxValue)
+    {
+        guaranteed = Math.Min(guaranteed, maximum);
+        if (_root is not null || _promised + guaranteed > Maximum)
+        {
+            throw new InvalidOperationException($"{Name} can't guarantee {guaranteed} to {name}");
+        }
+
+        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit) { Plenty = plenty };
+        _promised += guaranteed;
+        _pools.Add(pool);
+        return pool;
+    }
+
+    /// <summary>The largest reservation that an owner gets from an empty tree without overdrawing it.</summary>
+    public long LargestFor(string? owner) => Math.Min(Limit - KeptForSmall, Limit / (1 + WeightOf(owner)));
+
+    /// <summary>Creates an empty reservation, which can grow.</summary>
+    /// <param name="owner">Whose share it counts against; null for no limit but the pool's.</param>
+    public Reservation Open(string? owner = null) => new(this, owner);
+
+    /// <summary>Reserves an amount; null when it is not available.</summary>
+    public Reservation? TryReserve(long amount, string? owner = null)
+    {
+        var reservation = Open(owner);
+        return reservation.TryResize(amount) ? reservation : null;
+    }
+
+    /// <summary>Waits for an amount, as <see cref="Reservation.ResizeAsync"/> does.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async ValueTask<Reservation> ReserveAsync(long amount, string? owner, CancellationToken cancellation)
+    {
+        var reservation = Open(owner);
+        await reservation.ResizeAsync(amount, cancellation).ConfigureAwait(false);
+        return reservation;
+    }
+
+    /// <summary>
+    /// Whether an amount would be granted now, under <see cref="Admission.OrAlone"/>. It reserves nothing, but counts a
+    /// rejection.
+    /// </summary>
+    public bool WouldAdmit(long amount, string? owner = null)
+    {
+        lock (_gate)
+        {
+            var fits = Judge(owner, 0, amount, Admission.OrAlone) == Verdict.Fits;
+            _rejected += fits ? 0 : 1;
+            return fits;
+        }
+    }
+
+    /// <summary>Sets the size of a reservation. Shrinking always succeeds.</summary>
+    internal bool TryResize(Reservation reservation, long amount, Admission admission)
+    {
+        long more;
+        lock (_gate)
+        {
+            more = amount - reservation.Amount;
+            if (more > 0 && Judge(reservation.Owner, reservation.Amount, amount, admission) != Verdict.Fits)
+            {
+                _rejected++;
+                return false;
+            }
+
+            Set(reservation, amount);
+            if (more < 0)
+            {
+                GrantWaiters();
+            }
+        }
+
+        CollectIfNeeded(more);
+        return true;
+    }
+
+    /// <summary>Waits in the pool's queue until the reservation can be resized to the amount.</summary>
+    internal async ValueTask ResizeAsync(Reservation reservation, long amount, CancellationToken cancellation)
+    {
+        var waiter = new LinkedListNode<Waiter>(new Waiter(reservation, amount));
+        lock (_gate)
+        {
+            _waiters.AddLast(waiter);
+            GrantWaiters();
+        }
+
+        // Register only after the first attempt, so that a caller whose token is already cancelled still gets what is
+        // available.
+        await using (cancellation.Register(() => Cancel(waiter, cancellation)).ConfigureAwait(false))
+        {
+            await waiter.Value.Granted.Task.ConfigureAwait(false);
+        }
+
+        CollectIfNeeded(amount);
+    }
+
+    /// <summary>How many times its own share an owner must leave available.</summary>
+    private static int WeightOf(string? owner) => owner switch
+    {
+        null => 0,
+        Anonymous => 7,
+        _ => 1,
+    };
+
+    private Verdict Judge(string? owner, long held, long amount, Admission admission)
+    {
+        if (admission == Admission.Always || amount <= held)
+        {
+            return Verdict.Fits;
+        }
+
+        var left = Available - (amount - held);
+        var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
+        if (owner is not null)
+        {
+            // The owner's share does not apply to its only reservation, if that is small, counts files or may go alone,
+            // nor while the pool has plenty left.
+            var others = _owners.GetValueOrDefault(owner) - held;
+            var isFirst = others == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= Small);
+            var isPlenty = owner != Anonymous && left >= Plenty;
+            if (!isFirst && !isPlenty && (others + amount) * WeightOf(owner) > left)
+            {
+                return Verdict.BeyondOwner;
+            }
+        }
+
+        var fits = left >= (amount > Small ? KeptForSmall : 0);
+        return fits || (mayGoAlone && _used - held <= KeptForSmall) ? Verdict.Fits : Verdict.BeyondPool;
+    }
+
+    private void Set(Reservation reservation, long amount)
+    {
+        var more = amount - reservation.Amount;
+        reservation.Amount = amount;
+        if (_root is not null)
+        {
+            _root._promised += Math.Max(_used + more, Guaranteed) - Math.Max(_used, Guaranteed);
+            _root._used += more;
+        }
+
+        _used += more;
+        if (reservation.Owner is { } owner)
+        {
+            var total = _owners.GetValueOrDefault(owner) + more;
+            _owners[owner] = total;
+            if (total == 0)
+            {
+                _ = _owners.Remove(owner);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Grants waiting reservations in all pools, because one pool may borrow what another has released.
+    /// </summary>
+    private void GrantWaiters()
+    {
+        GrantOwnWaiters();
+        if (_root is not null)
+        {
+            foreach (var pool in _root._pools)
+            {
+                pool.GrantOwnWaiters();
+            }
+        }
+    }
+
+    private void GrantOwnWaiters()
+    {
+        // Large waiters are granted in order, or the largest would starve. A waiter that only exceeds its owner's share
+        // does not block the others.
+        var isBlocked = false;
+        var node = _waiters.First;
+        while (node is not null)
+        {
+            var next = node.Next;
+            var (reservation, amount) = node.Value;
+            if (!isBlocked || amount <= Small)
+            {
+                var verdict = Judge(reservation.Owner, reservation.Amount, amount, Admission.OrAlone);
+                isBlocked |= verdict == Verdict.BeyondPool;
+                if (verdict == Verdict.Fits)
+                {
+                    Set(reservation, amount);
+                    _waiters.Remove(node);
+                    node.Value.Granted.SetResult();
+                }
+            }
+
+            node = next;
+        }
+    }
+
+    private void Cancel(LinkedListNode<Waiter> waiter, CancellationToken cancellation)
+    {
+        lock (_gate)
+        {
+            if (waiter.List is not null)
+            {
+                _waiters.Remove(waiter);
+                _rejected++;
+                waiter.Value.Granted.SetCanceled(cancellation);
+                GrantOwnWaiters();
+            }
+        }
+    }
+
+    private void CollectIfNeeded(long more)
+    {
+        if (Unit == BudgetUnit.Bytes)
+        {
+            MemoryReturn.WhenNearLimit(more);
+        }
+    }
+
+    private enum Verdict
+    {
+        Fits,
+        BeyondOwner,
+        BeyondPool,
+    }
+
+    private sealed record Waiter(Reservation Reservation, long Amount)
+    {
+        public TaskCompletionSource Granted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}
+
+/// <summary>What a budget counts.</summary>
+internal enum BudgetUnit
+{
+    /// <summary>Bytes of memory.</summary>
+    Bytes,
+
+    /// <summary>Open files, which includes sockets.</summary>
+    Files,
+}

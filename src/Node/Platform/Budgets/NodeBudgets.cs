@@ -1,0 +1,162 @@
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Platform.Budgets;
+
+/// <summary>
+/// Defines all of a node's pools of memory and open files, and their sizes. Every resource whose use grows with what
+/// clients do is charged to one of them.
+/// </summary>
+internal sealed class NodeBudgets
+{
+    /// <summary>The memory that the server uses for a connection with one short request.</summary>
+    public const int ConnectionBytes = 24 << 10;
+
+    private const long MiB = 1 << 20;
+    private const int SmallestCrowd = 16;
+
+    /// <summary>
+    /// Guaranteed shares are specified in this many parts of the root. About half of them are promised to pools.
+    /// </summary>
+    private const int Parts = 128;
+
+    /// <summary>Creates the budgets for this process's memory and a generous file limit.</summary>
+    public NodeBudgets()
+        : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768)
+    {
+    }
+
+    /// <summary>Creates the budgets of a node.</summary>
+    /// <param name="plan">How its heap is divided.</param>
+    /// <param name="files">How many files it may have open.</param>
+    /// <param name="clientConnections">How many of them are for the connections of clients.</param>
+    public NodeBudgets(MemoryPlan plan, long files, long clientConnections)
+    {
+        var heap = plan.Heap;
+        var eighth = Math.Clamp(heap / 8, 16 * MiB, 256 * MiB);
+        Plan = plan;
+        Memory = new MemoryBudget("memory", plan.Requests);
+        Connections = Pool("connections", parts: 8, heap / 8);
+        BusyConnections = Pool("busy-connections", parts: 0, heap / 16);
+        Handshakes = Pool("tls-handshakes", parts: 2, heap / 8);
+        UnreadInput = Pool("unread-input", parts: 2, heap / 16);
+        Requests = Pool("requests", parts: 6, heap / 6);
+        Streams = Pool("streams", parts: 6, heap / 6);
+        Watches = Pool("watches", parts: 2, heap / 8);
+        Bodies = Pool("bodies", parts: 14, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
+        Responses = Pool("responses", parts: 10, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
+        WaitingRows = Pool("waiting-rows", parts: 3, eighth);
+        FeedEvents = Pool("feed-events", parts: 4, eighth);
+        LeaderlessRecords = Pool("leaderless-records", parts: 4, Math.Min(heap / 8, 512 * MiB));
+        ReplicaQueues = Pool("replica-queues", parts: 3, heap / 8);
+        SiteTransfers = Pool("site-transfers", parts: 1, heap / 12);
+        SubscriptionWindows = Pool("subscription-windows", parts: 3, heap / 8);
+        SubscriptionEvents = Pool("subscription-events", parts: 3, eighth);
+        DocumentRooms = Pool("document-rooms", parts: 3, heap / 4);
+        EditorMessages = Pool("editor-messages", parts: 3, heap / 8);
+
+        // The other files are for the connections of peers, the log and the store.
+        var outgoing = Math.Max(4, files / 8);
+
+        // Both pools of client sockets borrow from one amount, so together they leave slots free for new connections.
+        var reserve = clientConnections / 32;
+        var held = clientConnections - (2 * reserve);
+        Crowd = Math.Max(SmallestCrowd, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
+        var busy = Math.Max(1, Math.Min(held - Crowd, BusyConnections.Maximum / ConnectionBytes));
+
+        // An application with one token may use nearly all sockets. Every caller needs busy sockets, so more of those
+        // are kept free.
+        Files = new MemoryBudget("files", held + outgoing, BudgetUnit.Files);
+        ClientSockets = Files.AddPool("client-sockets", reserve, held, plenty: Math.Max(1, held / 64));
+        BusySockets = Files.AddPool("busy-sockets", reserve, busy, plenty: Math.Max(1, busy / 8));
+        WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 2, outgoing / 2);
+        ForwardingSockets = Files.AddPool(
+            "forwarding-sockets", outgoing / 2, outgoing / 2, plenty: Math.Max(1, outgoing / 128));
+    }
+
+    /// <summary>How the heap is divided.</summary>
+    public MemoryPlan Plan { get; }
+
+    /// <summary>The root of all pools of memory.</summary>
+    public MemoryBudget Memory { get; }
+
+    /// <summary>The server's memory for each client connection.</summary>
+    public MemoryBudget Connections { get; }
+
+    /// <summary>
+    /// The server's memory for the connections in <see cref="BusySockets"/>, which bounds this pool. They can't be
+    /// closed for new connections, so they must not use up <see cref="Connections"/>.
+    /// </summary>
+    public MemoryBudget BusyConnections { get; }
+
+    /// <summary>The TLS handshakes of clients that are under way.</summary>
+    public MemoryBudget Handshakes { get; }
+
+    /// <summary>What the server has received from clients, and no request has read yet.</summary>
+    public MemoryBudget UnreadInput { get; }
+
+    /// <summary>Concurrent short requests on an HTTP/2 connection.</summary>
+    public MemoryBudget Requests { get; }
+
+    /// <summary>Requests that stay open: streams, feeds, long polls, WebSockets, waiters.</summary>
+    public MemoryBudget Streams { get; }
+
+    /// <summary>The watches of etcd's clients.</summary>
+    public MemoryBudget Watches { get; }
+
+    /// <summary>The bodies of open requests.</summary>
+    public MemoryBudget Bodies { get; }
+
+    /// <summary>Responses that clients have not read yet.</summary>
+    public MemoryBudget Responses { get; }
+
+    /// <summary>Rows that waiting reads and transactions hold.</summary>
+    public MemoryBudget WaitingRows { get; }
+
+    /// <summary>Events of the change feed that readers have not consumed yet.</summary>
+    public MemoryBudget FeedEvents { get; }
+
+    /// <summary>Large rows of tables without a leader that requests are working on.</summary>
+    public MemoryBudget LeaderlessRecords { get; }
+
+    /// <summary>Requests that wait to be sent to other replicas of tables without a leader.</summary>
+    public MemoryBudget ReplicaQueues { get; }
+
+    /// <summary>Rows that are gathered while tables are copied from another site.</summary>
+    public MemoryBudget SiteTransfers { get; }
+
+    /// <summary>The windows of unfinished events of all subscriptions.</summary>
+    public MemoryBudget SubscriptionWindows { get; }
+
+    /// <summary>Events of subscriptions on their way to workers and receivers.</summary>
+    public MemoryBudget SubscriptionEvents { get; }
+
+    /// <summary>The documents that are open.</summary>
+    public MemoryBudget DocumentRooms { get; }
+
+    /// <summary>Messages that editors have not read yet.</summary>
+    public MemoryBudget EditorMessages { get; }
+
+    /// <summary>With more client connections than this, busy ones count against their callers' shares.</summary>
+    public long Crowd { get; }
+
+    /// <summary>The root of all pools of open files.</summary>
+    public MemoryBudget Files { get; }
+
+    /// <summary>Connections that carry a long-lived request.</summary>
+    public MemoryBudget ClientSockets { get; }
+
+    /// <summary>Connections with a short request under way. They count only while the port is crowded.</summary>
+    public MemoryBudget BusySockets { get; }
+
+    /// <summary>Connections to the receivers of webhooks.</summary>
+    public MemoryBudget WebhookSockets { get; }
+
+    /// <summary>Connections that each carry one client's request to another node.</summary>
+    public MemoryBudget ForwardingSockets { get; }
+
+    /// <summary>Both roots, each followed by its pools.</summary>
+    public IEnumerable<MemoryBudget> All => [Memory, .. Memory.Pools, Files, .. Files.Pools];
+
+    private MemoryBudget Pool(string name, int parts, long maximum) =>
+        Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum);
+}

@@ -1,0 +1,223 @@
+using System.Globalization;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>
+/// A node's data folder, locked so that only this process uses it. <see cref="Open"/> takes the lock and reads the
+/// identity file, and <see cref="Claim"/> checks that the folder belongs to this node.
+/// </summary>
+public sealed class DataFolder : IDisposable
+{
+    private const string LockName = "lock";
+    private const string HolderName = "pid";
+    private const string LogName = "log";
+
+    /// <summary>The file that records which node and cluster the folder belongs to.</summary>
+    internal const string IdentityName = "identity.json";
+
+    private readonly FileStream _lock;
+
+    private NodeIdentity? _identity;
+
+    private DataFolder(string path, FileStream held, NodeIdentity? identity) => (Path, _lock, _identity) = (path, held, identity);
+
+    /// <summary>The folder, as a full path.</summary>
+    public string Path { get; }
+
+    /// <summary>Whether no node has claimed it yet.</summary>
+    public bool IsNew => _identity is null;
+
+    /// <summary>
+    /// Whether every user of the machine can enter it. That is left so if another user owns the folder.
+    /// </summary>
+    public bool IsOpenToOthers { get; private init; }
+
+    /// <summary>The node and cluster that it belongs to.</summary>
+    public NodeIdentity Identity => _identity ?? throw new InvalidOperationException("the folder is nobody's yet");
+
+    /// <summary>Opens and locks a folder, and creates it if it does not exist.</summary>
+    /// <param name="path">The folder.</param>
+    /// <param name="folder">The folder, locked; null when it is rejected.</param>
+    /// <returns>Why it can't be used; null when it can.</returns>
+    public static StartFault? Open(string path, out DataFolder? folder)
+    {
+        folder = null;
+        FileStream? held = null;
+        var isOpen = false;
+        try
+        {
+            path = System.IO.Path.GetFullPath(path);
+            // Create the folder durably. Otherwise a power loss could remove it, and the node's vote with it.
+            var isThere = Directory.Exists(path);
+            Consensus.Log.Disk.LocalDisk.Instance.CreateFolder(path);
+            if (!isThere)
+            {
+                OwnFolder.Keep(path);
+            }
+            else if (File.Exists(System.IO.Path.Combine(path, IdentityName)) || !Directory.EnumerateFileSystemEntries(path).Any())
+            {
+                isOpen = OwnFolder.StaysOpen(path);
+            }
+
+            held = Lock(path);
+            if (held is null)
+            {
+                return Fault(path, $"is in use by {Holder(path)}");
+            }
+
+            NodeIdentity? identity = null;
+            var file = System.IO.Path.Combine(path, IdentityName);
+            if (!File.Exists(file))
+            {
+                if (Directory.Exists(System.IO.Path.Combine(path, LogName)))
+                {
+                    return Fault(path, $"holds a log but no {IdentityName}: its owner is unknown");
+                }
+            }
+            else if (NodeIdentity.Read(File.ReadAllBytes(file)) is { } found)
+            {
+                identity = found;
+            }
+            else
+            {
+                return Fault(path, $"has a damaged {IdentityName}");
+            }
+
+            folder = new DataFolder(path, held, identity) { IsOpenToOthers = isOpen };
+            held = null;
+            return null;
+        }
+        catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or NotSupportedException)
+        {
+            return Fault(path, $"can't be used: {OneLine.Of(unusable)}");
+        }
+        finally
+        {
+            held?.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Claims the folder for a node: writes the identity into a new folder, or checks it against the stored one.
+    /// </summary>
+    /// <param name="identity">The node that is to use it.</param>
+    /// <param name="stated">Which parts of the identity were specified as options.</param>
+    /// <returns>Why the node must not use the folder; null if it may.</returns>
+    public StartFault? Claim(NodeIdentity identity, StatedOptions stated)
+    {
+        try
+        {
+            if (_identity is null)
+            {
+                DurableFile.Replace(System.IO.Path.Combine(Path, IdentityName), identity.ToJson());
+                _identity = identity;
+            }
+            else if (identity.ConflictWith(_identity, stated) is { } conflict)
+            {
+                return Fault(Path, conflict);
+            }
+
+            // Write the pid last, so that a rejected folder stays unchanged.
+            File.WriteAllText(
+                System.IO.Path.Combine(Path, HolderName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
+            return null;
+        }
+        catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
+        {
+            return Fault(Path, $"can't be used: {OneLine.Of(unusable)}");
+        }
+    }
+
+    /// <summary>Names the process that has locked a folder, for tools that only read.</summary>
+    /// <param name="path">The folder; it may be no data folder at all.</param>
+    /// <returns>Text such as <c>process 123</c>; null if the folder is not in use.</returns>
+    public static string? UserOf(string path)
+    {
+        var file = System.IO.Path.Combine(path, LockName);
+        if (!File.Exists(file) || !File.Exists(System.IO.Path.Combine(path, HolderName)))
+        {
+            return null;
+        }
+
+        try
+        {
+            // Take a shared lock briefly. That fails while a node holds its exclusive lock.
+            new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.Read).Dispose();
+            return null;
+        }
+        catch (IOException busy) when (IsTaken(busy))
+        {
+            return Holder(path);
+        }
+    }
+
+    /// <summary>Checks that the folder is writable, by writing a small file.</summary>
+    /// <returns>The error; null if the write succeeded.</returns>
+    public string? CheckWritable()
+    {
+        try
+        {
+            File.WriteAllBytes(System.IO.Path.Combine(Path, "probe"), "writable\n"u8);
+            return null;
+        }
+        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        {
+            return OneLine.Of(refused);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        // Release the lock last, because another process may then write its own pid.
+        try
+        {
+            File.Delete(System.IO.Path.Combine(Path, HolderName));
+        }
+        catch (Exception left) when (left is IOException or UnauthorizedAccessException)
+        {
+            // A stale pid is harmless: it is shown only while the lock is held, and the new holder overwrites it.
+        }
+
+        _lock.Dispose();
+    }
+
+    /// <returns>Null when another process holds it.</returns>
+    private static FileStream? Lock(string path)
+    {
+        var file = System.IO.Path.Combine(path, LockName);
+        try
+        {
+            // FileShare.None takes an operating system lock, which is released however the process ends.
+            return new FileStream(file, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+        }
+        catch (IOException busy) when (IsTaken(busy))
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Whether an exception means that another process holds the lock. Other errors, such as a read-only file system,
+    /// are reported as they are.
+    /// </summary>
+    private static bool IsTaken(IOException failed) =>
+        failed.HResult == (OperatingSystem.IsWindows() ? unchecked((int)0x80070020) : OperatingSystem.IsLinux() ? 11 : 35);
+
+    private static string Holder(string path)
+    {
+        try
+        {
+            var holder = File.ReadAllText(System.IO.Path.Combine(path, HolderName)).Trim();
+            return holder.Length > 0 ? $"process {holder}" : "another process";
+        }
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
+        {
+            return "another process";
+        }
+    }
+
+    private static StartFault Fault(string path, string what) => new(ExitCode.DataFolder, $"data folder {path} {what}");
+}

@@ -1,0 +1,30 @@
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>
+/// Adds information to the OpenAPI document that the C# type of a response, or of its member, does not express.
+/// </summary>
+[AttributeUsage(AttributeTargets.Class | AttributeTargets.Parameter | AttributeTargets.Property)]
+internal sealed class DescribedAttribute(string? text = null) : Attribute
+{
+    public string? Text => text;
+
+    /// <summary>The name of a record's schema. Generated clients name a type after it, so it never changes.</summary>
+    public string? Name { get; set; }
+
+    /// <summary>The enum whose names, in kebab case, are the allowed values of a string.</summary>
+    public Type? Words { get; set; }
+
+    /// <summary>The allowed values of a string that has no enum.</summary>
+    public string[]? Values { get; set; }
+
+    public bool IsUrl { get; set; }
+
+    public bool IsDuration { get; set; }
+
+    public bool IsTimestamp { get; set; }
+
+    public int HexDigits { get; set; }
+
+    /// <summary>The minimum value of a number; negative for no bound.</summary>
+    public int Least { get; set; } = -1;
+}

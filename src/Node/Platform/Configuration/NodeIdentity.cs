@@ -1,0 +1,105 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>
+/// The content of <c>identity.json</c>, which records the node and cluster that a data folder belongs to. It keeps a
+/// node from starting on another node's data.
+/// </summary>
+public sealed record NodeIdentity
+{
+    /// <summary>The format this code writes.</summary>
+    public const int CurrentFormat = 1;
+
+    /// <summary>The file's format.</summary>
+    public required int Format { get; init; }
+
+    /// <summary>The cluster's name.</summary>
+    public required string Cluster { get; init; }
+
+    /// <summary>The cluster's id: 16 hexadecimal digits.</summary>
+    public required string ClusterId { get; init; }
+
+    /// <summary>The history's epoch: 1, and one more for each backup restored.</summary>
+    public required int Epoch { get; init; }
+
+    /// <summary>The node's id.</summary>
+    public required string Node { get; init; }
+
+    /// <summary>The base URL of its HTTP API when the folder was made.</summary>
+    public required string Http { get; init; }
+
+    /// <summary>Its peer address when the folder was made.</summary>
+    public required string Peer { get; init; }
+
+    /// <summary>
+    /// The members when the folder was made, in the syntax of <c>--members</c>. The current members are in the file
+    /// <c>configuration</c>.
+    /// </summary>
+    public required ImmutableArray<string> Members { get; init; }
+
+    /// <summary>
+    /// The newest state version of the release that made the folder. Releases before 0.4.0 wrote none, and ignore it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public int? MadeWith { get; init; }
+
+    /// <summary>The identity that a node with these options has when it is new.</summary>
+    public static NodeIdentity Of(NodeOptions options) => new()
+    {
+        Format = CurrentFormat,
+        Cluster = options.Cluster,
+        ClusterId = options.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
+        Epoch = 1,
+        Node = options.Node,
+        Http = Addresses.Show(options.Http),
+        Peer = options.Peer.ToString(),
+        Members = [.. options.Members.Select(Addresses.Show)],
+        MadeWith = EntryCodec.Format,
+    };
+
+    /// <summary>
+    /// Why a node with this identity must not use a folder that has the identity <paramref name="held"/>; null if it
+    /// may.
+    /// </summary>
+    /// <param name="held">The identity stored in the folder.</param>
+    /// <param name="stated">
+    /// Which parts of this identity were specified; the others are taken from the folder. Addresses and members may
+    /// change.
+    /// </param>
+    public string? ConflictWith(NodeIdentity held, StatedOptions stated) => held switch
+    {
+        { Format: not CurrentFormat } => $"is of format {held.Format}; this version reads {CurrentFormat}",
+        _ when stated.Cluster && held.Cluster != Cluster => $"belongs to cluster '{held.Cluster}', not to '{Cluster}'",
+        _ when held.Node != Node => $"belongs to node '{held.Node}', not to '{Node}'",
+        _ when stated.ClusterId && held.ClusterId != ClusterId => $"belongs to cluster {held.ClusterId}, not to {ClusterId}",
+        _ => null,
+    };
+
+    internal byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, IdentityJson.Default.NodeIdentity);
+
+    /// <returns>Null when it is not an identity.</returns>
+    internal static NodeIdentity? Read(ReadOnlySpan<byte> json)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(json, IdentityJson.Default.NodeIdentity);
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+}
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    WriteIndented = true,
+    RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(NodeIdentity))]
+internal sealed partial class IdentityJson : JsonSerializerContext;

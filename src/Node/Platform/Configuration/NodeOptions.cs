@@ -1,0 +1,94 @@
+using System.Collections.Immutable;
+using System.IO.Hashing;
+using System.Net;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>How the log is written to standard error.</summary>
+public enum LogFormat : byte
+{
+    /// <summary>One line a message, for people.</summary>
+    Line = 0,
+
+    /// <summary>One JSON object a line, for machines.</summary>
+    Json = 1,
+}
+
+/// <summary>Which options were specified, of those that are otherwise taken from the data folder.</summary>
+public sealed record StatedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
+{
+    /// <summary>All of them.</summary>
+    public static StatedOptions All { get; } = new(true, true, true, true);
+}
+
+/// <summary>
+/// A node's validated configuration. Immutable. This file has what is derived from the options, and
+/// NodeOptions.Table.cs has the options.
+/// </summary>
+public sealed partial record NodeOptions
+{
+    /// <summary>Where the HTTP API listens.</summary>
+    public IPEndPoint HttpEndPoint => Addresses.ListenPoint(Http.Host, Http.Port, Listen);
+
+    /// <summary>Where the peer port listens.</summary>
+    public IPEndPoint PeerEndPoint => Addresses.ListenPoint(Peer.Host, Peer.Port, Listen);
+
+    /// <summary>The ids of the members that were specified, in order; null if none were.</summary>
+    public ImmutableArray<string>? StatedMembers { get; init; }
+
+    /// <summary>The members and their addresses as specified at this start; empty if none were.</summary>
+    public ImmutableArray<Member> StatedAddresses { get; init; } = [];
+
+    /// <summary>Which options were specified. The others are taken from the data folder, if it has them.</summary>
+    public StatedOptions Stated { get; init; } = StatedOptions.All;
+
+    /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
+    internal NodeSecurity Security { get; init; } = NodeSecurity.None;
+
+    /// <summary>Carries the requests to other nodes and sites in a simulation, where the node opens no port.</summary>
+    internal HttpMessageHandler? Network { get; init; }
+
+    /// <summary>The default of <see cref="MaxValue"/>.</summary>
+    public const int UsualMaxValue = 1 << 20;
+
+    /// <summary>The default of <see cref="EtcdMaxRequest"/>, as in etcd.</summary>
+    public const int UsualEtcdMaxRequest = 3 << 19;
+
+    /// <summary>The newest version of etcd whose behaviour a node has.</summary>
+    public static Version UsualEtcdVersion { get; } = new(3, 5, 24);
+
+    /// <summary>
+    /// The burst size: how many bytes of snapshots are sent before that rate applies, and again after an idle period.
+    /// </summary>
+    public int SnapshotAtOnce { get; init; } = 64 << 20;
+
+    /// <summary>The default of <see cref="AuditSize"/>.</summary>
+    public const long DefaultAuditSize = 16 << 20;
+
+    /// <summary>Warnings about options that look wrong but were accepted.</summary>
+    public ImmutableArray<string> Warnings { get; init; } = [];
+
+    /// <summary>The names and values of the options that were specified, without defaults.</summary>
+    public ImmutableArray<(string Name, string Value)> StatedValues { get; init; } = [];
+
+    /// <summary>This node as a member.</summary>
+    public Member Self => new(Node, Http, Peer);
+
+    /// <summary>
+    /// The default id of a cluster: a hash of its name and its initial members, so it is the same on all of them. The
+    /// URL scheme is ignored, so that switching to TLS does not change the id.
+    /// </summary>
+    public static ulong HashOf(string cluster, IEnumerable<Member> members)
+    {
+        var text = new StringBuilder(cluster);
+        foreach (var member in members.OrderBy(member => member.Id, StringComparer.Ordinal))
+        {
+            text.Append('\n').Append(Addresses.Show(member with { Url = new UriBuilder(member.Url) { Scheme = Uri.UriSchemeHttp }.Uri }));
+        }
+
+        return XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(text.ToString()));
+    }
+}

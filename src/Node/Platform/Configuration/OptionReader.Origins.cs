@@ -1,0 +1,37 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <content>The origins of web pages.</content>
+public sealed partial class OptionReader
+{
+    /// <summary>
+    /// Reads comma-separated origins, and normalizes each to the form that browsers send in the <c>Origin</c> header.
+    /// </summary>
+    private ImmutableArray<string> Origins(string name)
+    {
+        var origins = ImmutableArray.CreateBuilder<string>();
+        var texts = _stated[name]?.Text.Split(
+            ',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        foreach (var text in texts ?? [])
+        {
+            if (text.Contains('*', StringComparison.Ordinal))
+            {
+                Fault(name, $"'{text}' has a wildcard: name each origin, as https://app.example");
+            }
+            else if (Uri.TryCreate(text, UriKind.Absolute, out var url)
+                && url is { Host.Length: > 0, PathAndQuery: "/" or "", Fragment: "", UserInfo: "", IsFile: false })
+            {
+                var host = url.HostNameType == UriHostNameType.IPv6 ? url.Host : url.IdnHost;
+                origins.Add(url.IsDefaultPort ? $"{url.Scheme}://{host}" : $"{url.Scheme}://{host}:{url.Port}");
+            }
+            else
+            {
+                Fault(name,
+                    $"'{text}' is not an origin: write scheme, host and port without a path, as https://app.example");
+            }
+        }
+
+        return origins.ToImmutable();
+    }
+}

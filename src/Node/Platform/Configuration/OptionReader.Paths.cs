@@ -1,0 +1,46 @@
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <content>Paths. An existing one is accepted under any name, but nothing is created under a mistyped one.</content>
+public sealed partial class OptionReader
+{
+    /// <summary>
+    /// Reads the path of a folder that is created if it does not exist. A path that looks mistyped is accepted only if
+    /// the folder already has data.
+    /// </summary>
+    /// <param name="name">The option.</param>
+    /// <param name="content">A search pattern for the files that show that it has data.</param>
+    private string Folder(string name, string content)
+    {
+        var path = Text(name);
+        if (Doubt(path) is { } doubt)
+        {
+            if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path, content).Any())
+            {
+                _warnings.Add(
+                    $"{Where(name)} '{PathText.Show(path)}' {doubt}. The folder exists and has data, so it is used");
+            }
+            else
+            {
+                Fault(name, $"'{PathText.Show(path)}' {doubt}");
+            }
+        }
+
+        return path;
+    }
+
+    /// <summary>Reads the path of a file. A path that looks mistyped is accepted only if the file exists.</summary>
+    private string ExistingFile(string name)
+    {
+        var path = Text(name);
+        if (Doubt(path) is { } doubt && !File.Exists(path))
+        {
+            Fault(name, $"'{PathText.Show(path)}' {doubt}");
+        }
+
+        return path;
+    }
+
+    private static string? Doubt(string path) => string.IsNullOrWhiteSpace(path) ? null : PathText.Doubt(path);
+}

@@ -1,0 +1,224 @@
+using System.Collections;
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>The text that was specified for an option, and its source, which error messages name.</summary>
+internal readonly record struct Stated(string Text, string Where);
+
+/// <summary>
+/// Collects the options from the command line, the environment and the configuration file, in that order of precedence.
+/// It validates their names; <see cref="OptionReader"/> validates the values.
+/// </summary>
+internal sealed class OptionSources
+{
+    private readonly Dictionary<string, Stated> _stated = [];
+    private readonly List<string> _faults;
+    private readonly List<string> _warnings;
+
+    private OptionSources(List<string> faults, List<string> warnings) => (_faults, _warnings) = (faults, warnings);
+
+    public bool Help { get; private set; }
+
+    public bool Version { get; private set; }
+
+    /// <summary>
+    /// Whether the configuration file can't be read. Missing options are then not reported, because it may have them.
+    /// </summary>
+    public bool IsFileLost { get; private set; }
+
+    public static OptionSources Read(IReadOnlyList<string> arguments, IDictionary environment, List<string> faults, List<string> warnings)
+    {
+        var sources = new OptionSources(faults, warnings);
+        sources.ReadCommandLine(arguments);
+        if (!sources.Help && !sources.Version)
+        {
+            sources.ReadEnvironment(environment);
+            sources.ReadFile();
+        }
+
+        return sources;
+    }
+
+    public Stated? this[string name] => _stated.TryGetValue(name, out var stated) ? stated : null;
+
+    private void ReadCommandLine(IReadOnlyList<string> arguments)
+    {
+        for (var at = 0; at < arguments.Count; at++)
+        {
+            var argument = arguments[at];
+            var assigned = argument.IndexOf('=', StringComparison.Ordinal);
+            var flag = assigned < 0 ? argument : argument[..assigned];
+            if (flag is "--help" or "-h" or "-?")
+            {
+                Help = true;
+            }
+            else if (flag == "--version")
+            {
+                Version = true;
+            }
+            else if (Array.Find(OptionList.All, line => line.Flag == flag) is not { } option)
+            {
+                var hint = NearestName.Hint(flag, OptionList.All.Select(line => line.Flag));
+                _faults.Add(flag.StartsWith('-')
+                    ? $"{flag} is not a known option{hint}"
+                    : $"'{argument}' is an unexpected argument{hint}");
+                // Skip its value, if it has one, so that it is not reported as a second error.
+                at += assigned < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
+            }
+            else if (assigned >= 0)
+            {
+                State(option.Name, argument[(assigned + 1)..], flag);
+            }
+            else if (option.Value is null)
+            {
+                State(option.Name, "true", flag);
+            }
+            else if (HasValueAt(arguments, at + 1))
+            {
+                State(option.Name, arguments[++at], flag);
+            }
+            else
+            {
+                _faults.Add($"{flag} requires a value: {OptionList.Describe(option)}");
+            }
+        }
+    }
+
+    private static bool HasValueAt(IReadOnlyList<string> arguments, int at) =>
+        at < arguments.Count && !arguments[at].StartsWith("--", StringComparison.Ordinal);
+
+    private void State(string name, string text, string where)
+    {
+        if (!TryState(name, text, where))
+        {
+            _faults.Add($"{where} is specified twice");
+        }
+    }
+
+    /// <summary>
+    /// Stores a value unless the option has one. Values are trimmed, because a shell keeps the carriage returns of a
+    /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
+    /// </summary>
+    private bool TryState(string name, string text, string where) => _stated.TryAdd(
+        name, new Stated(Array.Exists(OptionList.All, line => line.Name == name && line.Value is "FILE" or "FOLDER") ? text : text.Trim(), where));
+
+    private void ReadEnvironment(IDictionary environment)
+    {
+        foreach (DictionaryEntry entry in environment)
+        {
+            var variable = (string)entry.Key;
+            if (!variable.StartsWith("RAFT_", StringComparison.Ordinal) || OptionList.ForeignVariables.Contains(variable))
+            {
+                continue;
+            }
+
+            if (Array.Find(OptionList.All, line => line.Variable == variable) is { } option)
+            {
+                TryState(option.Name, (string?)entry.Value ?? "", variable);
+            }
+            else
+            {
+                var hint = NearestName.Hint(variable, OptionList.All.Select(line => line.Variable));
+                _faults.Add($"{variable} is not a known variable{hint}");
+            }
+        }
+    }
+
+    private void ReadFile()
+    {
+        if (this[OptionList.Config.Name] is not { } config)
+        {
+            return;
+        }
+
+        var found = _faults.Count;
+        try
+        {
+            var text = TextFile.Utf8(TextFile.ReadBytes(config.Text));
+            if (TextFile.Fault(text.Span) is { } fault)
+            {
+                _faults.Add($"{config.Where} {config.Text} {fault}");
+                return;
+            }
+
+            using var file = JsonDocument.Parse(text, new JsonDocumentOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
+            if (file.RootElement.ValueKind != JsonValueKind.Object)
+            {
+                _faults.Add($"{config.Where} {config.Text} does not contain a JSON object");
+                return;
+            }
+
+            // The file is readable, so the errors that follow must not mark it as unreadable.
+            found = int.MaxValue;
+            var names = new HashSet<string>();
+            foreach (var property in file.RootElement.EnumerateObject())
+            {
+                ReadProperty(config.Text, property, isFirst: names.Add(property.Name));
+            }
+        }
+        catch (JsonException broken)
+        {
+            _faults.Add($"{config.Where} {config.Text} is not valid JSON: "
+                + $"line {broken.LineNumber + 1}, byte {broken.BytePositionInLine + 1}");
+        }
+        catch (InvalidOperationException)
+        {
+            _faults.Add($"{config.Where} {config.Text} has an unpaired surrogate (\\ud800 to \\udfff) in a string");
+        }
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            _faults.Add($"{config.Where} {config.Text} can't be read: {OneLine.Of(unread)}");
+        }
+        finally
+        {
+            IsFileLost = _faults.Count > found;
+        }
+    }
+
+    private void ReadProperty(string file, JsonProperty property, bool isFirst)
+    {
+        var where = $"\"{property.Name}\" in {file}";
+        if (Array.Find(OptionList.All, line => line.Name == property.Name && line != OptionList.Config) is not { } option)
+        {
+            var hint = NearestName.Hint(property.Name, OptionList.All.Select(line => line.Name));
+            _faults.Add($"{where} is not a known option{hint}");
+            return;
+        }
+
+        if (!isFirst)
+        {
+            // Only a warning, because a node that already runs with such a file must be able to restart.
+            _warnings.Add(
+                $"{where} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored");
+            return;
+        }
+
+        var takesList = option.Value is "LIST" or "NAMES" or "ORIGINS" or "HOSTS";
+        var text = property.Value.ValueKind switch
+        {
+            JsonValueKind.String => property.Value.GetString(),
+            JsonValueKind.Number when WholeNumber.Of(property.Value) is { } whole =>
+                whole.ToString(CultureInfo.InvariantCulture),
+            JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => property.Value.GetRawText(),
+            JsonValueKind.Object when option.Name == "members" => string.Join(
+                ',', property.Value.EnumerateObject().Select(member => $"{member.Name}={member.Value}")),
+            JsonValueKind.Array when takesList
+                && property.Value.EnumerateArray().All(member => member.ValueKind == JsonValueKind.String) =>
+                string.Join(',', property.Value.EnumerateArray().Select(member => member.GetString())),
+            _ => null,
+        };
+        if (text is null)
+        {
+            _faults.Add(option.Name == "members"
+                ? $"{where} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
+                : $"{where} must be a string, a number or a boolean");
+            return;
+        }
+
+        TryState(option.Name, text, where);
+    }
+}

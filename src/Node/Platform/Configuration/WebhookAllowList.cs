@@ -1,0 +1,208 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>
+/// The hosts that webhooks may connect to (<c>--webhook-allow</c>). A name in the list permits only its public
+/// addresses. Any other address needs its network in the list, so that the owner of a name can't point it into the
+/// node's own network.
+/// </summary>
+public sealed class WebhookAllowList
+{
+    private const string Option = "--webhook-allow";
+    private const string Localhost = "localhost";
+
+    private readonly Rule[] _rules;
+
+    private WebhookAllowList(Rule[] rules) => _rules = rules;
+
+    /// <summary>Allows nothing: webhooks are off.</summary>
+    public static WebhookAllowList None { get; } = new([]);
+
+    /// <summary>Whether it allows nothing.</summary>
+    public bool IsEmpty => _rules.Length == 0;
+
+    /// <summary>Parses a comma-separated list of names, addresses and networks.</summary>
+    /// <param name="text">The option's value.</param>
+    /// <param name="fault">Called with the error of each invalid entry.</param>
+    public static WebhookAllowList Read(string text, Action<string> fault)
+    {
+        List<Rule> rules = [];
+        foreach (var entry in text.Split([',', ' ', '\t', '\r', '\n'], StringSplitOptions.RemoveEmptyEntries))
+        {
+            if (ReadRule(entry) is not { } rule)
+            {
+                fault($"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
+                    + "*.example.com, 10.1.0.0/16 or http://10.1.2.3:8080");
+                continue;
+            }
+
+            rules.Add(rule);
+            if (rule.Name == Localhost)
+            {
+                rules.Add(rule with { Name = null, Network = Single(IPAddress.Loopback) });
+                rules.Add(rule with { Name = null, Network = Single(IPAddress.IPv6Loopback) });
+            }
+        }
+
+        return new([.. rules]);
+    }
+
+    /// <summary>Checks a URL as far as possible without resolving its host name.</summary>
+    /// <returns>Why the URL is rejected; null if it is allowed.</returns>
+    public string? Refuse(Uri url)
+    {
+        if (IsEmpty)
+        {
+            return $"webhooks are off: start every node with {Option} {Advice(url)}";
+        }
+
+        var host = HostOf(url);
+        if (host.Length is 0 or > 253)
+        {
+            return "the URL's host is not a valid name";
+        }
+
+        if (IPAddress.TryParse(host, out var address))
+        {
+            return Refuse(url, address);
+        }
+
+        if (host == Localhost)
+        {
+            return Refuse(url, IPAddress.IPv6Loopback) is null ? null : Refuse(url, IPAddress.Loopback);
+        }
+
+        var named = Array.FindAll(_rules, rule => rule.HasPort(url.Port) && rule.HasName(host));
+        if (named.Length == 0)
+        {
+            return $"{url.Authority} is not allowed: add {Advice(url)} to {Option} of every node";
+        }
+
+        return url.Scheme == Uri.UriSchemeHttp && !Array.Exists(named, rule => rule.IsPlain) ? NeedsTls(url) : null;
+    }
+
+    /// <summary>Checks an address that a URL contains, or that its host name resolves to.</summary>
+    /// <returns>Why the node must not connect to it; null when it may.</returns>
+    public string? Refuse(Uri url, IPAddress address)
+    {
+        var (host, reached) = (HostOf(url), SpecialNetworks.Unwrap(address));
+        var special = SpecialNetworks.Of(reached);
+        var fitting = Array.FindAll(_rules, rule => rule.HasPort(url.Port));
+        var named = Array.FindAll(fitting, rule => rule.HasName(host));
+        var networks = Array.FindAll(fitting, rule => rule.HasAddress(reached, special));
+        if (networks.Length == 0 && special is not null)
+        {
+            var subject = IPAddress.TryParse(host, out _) ? $"{reached} is" : $"{host} resolves to {reached}, which is";
+            return $"{subject} not a public address: add it or its network to {Option} of every node";
+        }
+
+        if (networks.Length == 0 && named.Length == 0)
+        {
+            return $"{url.Authority} is not allowed: add {Advice(url)} to {Option} of every node";
+        }
+
+        // Loopback traffic needs no encryption.
+        var mayBePlain = IPAddress.IsLoopback(address) || named.Concat(networks).Any(rule => rule.IsPlain);
+        return url.Scheme == Uri.UriSchemeHttp && !mayBePlain ? NeedsTls(url) : null;
+    }
+
+    private static string NeedsTls(Uri url) =>
+        $"a webhook needs https: use it, or add http://{url.Authority} to {Option} of every node";
+
+    private static string Advice(Uri url) =>
+        url.Scheme == Uri.UriSchemeHttp && !url.IsLoopback ? $"http://{url.Host}" : url.Host;
+
+    /// <summary>The host in ASCII; empty if it has characters that no name may have.</summary>
+    private static string HostOf(Uri url)
+    {
+        try
+        {
+            return url.IdnHost.TrimEnd('.');
+        }
+        catch (UriFormatException)
+        {
+            return "";
+        }
+    }
+
+    private static IPNetwork Single(IPAddress address) =>
+        new(address, address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128);
+
+    private static Rule? ReadRule(string entry)
+    {
+        var isPlain = entry.StartsWith("http://", StringComparison.OrdinalIgnoreCase);
+        var hasScheme = isPlain || entry.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
+        var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
+        var (colon, port) = (host.LastIndexOf(':'), 0);
+        if (colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon))
+        {
+            var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);
+            if (!isNumber || port is < 1 or > IPEndPoint.MaxPort)
+            {
+                return null;
+            }
+
+            host = host[..colon];
+        }
+
+        if (host.Contains('/', StringComparison.Ordinal))
+        {
+            return IsWrittenOut(host.Split('/')[0]) && IPNetwork.TryParse(host, out var network)
+                ? new Rule(null, network, port, isPlain)
+                : null;
+        }
+
+        if (IPAddress.TryParse(host, out var address))
+        {
+            return IsWrittenOut(host) ? new Rule(null, Single(SpecialNetworks.Unwrap(address)), port, isPlain) : null;
+        }
+
+        if (host == "*")
+        {
+            return new Rule(host, null, port, isPlain);
+        }
+
+        var star = host.StartsWith("*.", StringComparison.Ordinal) ? "*." : "";
+        var name = host[star.Length..];
+        return Uri.CheckHostName(name) == UriHostNameType.Dns
+            && Uri.TryCreate($"https://{name}", UriKind.Absolute, out var url)
+            && HostOf(url).Length > 0
+            ? new Rule(star + HostOf(url), null, port, isPlain)
+            : null;
+    }
+
+    /// <summary>
+    /// Whether an address is IPv6, or IPv4 in canonical form. The parser reads <c>10.1</c> as 10.0.0.1 and
+    /// <c>010.0.0.1</c> as 8.0.0.1, which users do not intend.
+    /// </summary>
+    private static bool IsWrittenOut(string text) =>
+        IPAddress.TryParse(text, out var address)
+        && (address.AddressFamily == AddressFamily.InterNetworkV6 || address.ToString() == text);
+
+    /// <summary>One entry: a name or a network. Port 0 matches all ports.</summary>
+    private sealed record Rule(string? Name, IPNetwork? Network, int Port, bool IsPlain)
+    {
+        public bool HasPort(int port) => Port == 0 || Port == port;
+
+        public bool HasName(string host) => Name switch
+        {
+            null => false,
+            "*" => true,
+            ['*', .. var ending] => host.EndsWith(ending, StringComparison.Ordinal),
+            _ => host == Name,
+        };
+
+        /// <summary>
+        /// Whether the rule's network contains an address. A network that is wider than the address's special network,
+        /// such as 0.0.0.0/0, does not allow it.
+        /// </summary>
+        public bool HasAddress(IPAddress address, IPNetwork? special) =>
+            Network is { } network
+            && network.BaseAddress.AddressFamily == address.AddressFamily
+            && network.Contains(address)
+            && network.PrefixLength >= (special?.PrefixLength ?? 0);
+    }
+}

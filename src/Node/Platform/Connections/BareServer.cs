@@ -1,0 +1,86 @@
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.Options;
+using RaftCluster.Node.Platform.Security;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>Starts Kestrel without an ASP.NET Core host, for the HTTP port and the peer port.</summary>
+internal static class BareServer
+{
+    /// <summary>
+    /// Creates a socket transport with inline scheduling. A request goes from the socket to the log, and its response
+    /// back, without changing threads: each change costs a wake-up, and on busy processors a wait. This is safe because
+    /// no handler blocks its thread.
+    /// </summary>
+    public static SocketTransportFactory Sockets(ILoggerFactory logging, long readAhead) =>
+        new(
+            Options.Create(new SocketTransportOptions
+            {
+                UnsafePreferInlineScheduling = true,
+                // Each connection reads this far ahead of its request, outside of any budget.
+                MaxReadBufferSize = readAhead,
+            }),
+            logging);
+
+    /// <summary>
+    /// Enables TLS on an endpoint, or tracks the plaintext connections of a port that also offers TLS.
+    /// </summary>
+    /// <param name="at">The endpoint.</param>
+    /// <param name="protection">The port's TLS settings; null if it has no TLS.</param>
+    /// <param name="isSecure">Whether this is the port's TLS endpoint.</param>
+    public static void Protect(ListenOptions at, PortProtection? protection, bool isSecure)
+    {
+        if (isSecure)
+        {
+            Before(at, static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance));
+            _ = at.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => new(protection!.Tls()) });
+        }
+        else if (protection?.Clear is { } clear)
+        {
+            Before(at, clear.Add);
+        }
+    }
+
+    private static void Before(ListenOptions at, Action<ConnectionContext> act) => _ = at.Use(next => connection =>
+    {
+        act(connection);
+        return next(connection);
+    });
+
+    /// <summary>Builds the services that Kestrel's TLS needs, which a web host would normally provide.</summary>
+    public static IServiceProvider TlsServices(ILoggerFactory logging)
+    {
+        var host = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        host.WebHost.UseKestrelCore();
+        host.Services.AddSingleton(logging);
+        return host.Build().Services;
+    }
+
+    /// <summary>Starts a server.</summary>
+    /// <param name="options">Its options, including where it listens.</param>
+    /// <param name="transport">Accepts its connections.</param>
+    /// <param name="application">Handles its requests.</param>
+    /// <param name="logging">Where it logs.</param>
+    /// <exception cref="IOException">An address can't be listened on.</exception>
+    public static async Task<KestrelServer> StartAsync<TContext>(
+        KestrelServerOptions options, IConnectionListenerFactory transport, IHttpApplication<TContext> application, ILoggerFactory logging)
+        where TContext : notnull
+    {
+        var server = new KestrelServer(Options.Create(options), transport, logging);
+        try
+        {
+            await server.StartAsync(application, CancellationToken.None);
+            return server;
+        }
+        catch
+        {
+            server.Dispose();
+            throw;
+        }
+    }
+}

@@ -1,0 +1,157 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>The result of receiving a request body.</summary>
+internal enum Receipt
+{
+    /// <summary>The complete body was received.</summary>
+    Whole,
+
+    /// <summary>It is longer than its limit.</summary>
+    TooLong,
+
+    /// <summary>The bodies of other requests have used up the memory budget.</summary>
+    NoRoom,
+
+    /// <summary>The client stopped sending.</summary>
+    Stalled,
+}
+
+/// <summary>
+/// Receives request bodies within a memory budget, for any protocol. Kestrel's flow control does not bound them: the
+/// window reopens for bytes that were only examined, and every stream of a connection can start a body and leave it
+/// unfinished.
+/// </summary>
+/// <param name="pool">The budget.</param>
+/// <param name="longestStall">How long a client may send nothing in the middle of a body.</param>
+internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan longestStall)
+{
+    /// <summary>
+    /// A body up to this length needs no reservation: the fixed charge for each open request covers it.
+    /// </summary>
+    public const int Free = 8 << 10;
+
+    /// <summary>Kestrel itself ends a stream that stalls within its first block of this size.</summary>
+    private const int Block = 4 << 10;
+
+    /// <summary>The memory that parsing and validating need for one JSON value or name.</summary>
+    private const int PerToken = 32;
+
+    /// <summary>Creates the receiver of a node.</summary>
+    public BodyReceiver(NodeBudgets budgets)
+        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsCopies = budgets.Plan.Heap < 2L << 30;
+
+    /// <summary>How long a client may send nothing in the middle of a body.</summary>
+    public TimeSpan LongestStall => longestStall;
+
+    /// <summary>
+    /// Whether a long JSON body also reserves memory for the row and the log entry that are built from it. A large heap
+    /// has enough spare memory for those.
+    /// </summary>
+    public bool CountsCopies { get; init; }
+
+    /// <summary>The maximum that one request is charged, so that a single request fits in its owner's share.</summary>
+    private long LargestRequest => pool.Maximum / 8 * 3;
+
+    /// <summary>
+    /// Reports to the connection how many bytes of its body a request has consumed or reserved in total.
+    /// </summary>
+    public static void ReportRead(HttpContext http, long bytes)
+    {
+        if (bytes > Block && http.Features.Get<IHttp2StreamIdFeature>() is { } stream)
+        {
+            http.Features.Get<HeldConnection>()?.Unread?.SetRead(stream.StreamId, bytes);
+        }
+    }
+
+    /// <summary>Creates an empty reservation that is released when the request ends.</summary>
+    /// <param name="http">The request.</param>
+    /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
+    public Reservation Open(HttpContext http, string? owner)
+    {
+        var reservation = pool.Open(owner ?? http.Connection.Id);
+        http.Response.RegisterForDispose(reservation);
+        return reservation;
+    }
+
+    /// <summary>
+    /// Reserves what parsing a body needs, until its request ends. Many short values take many times their length.
+    /// </summary>
+    public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
+    {
+        var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
+        var copies = CountsCopies && json.Length > MemoryBudget.Small ? 2L * json.Length : 0;
+        return TryReserveBeside(http, owner, Math.Min((tokens * PerToken) + copies, LargestRequest - json.Length));
+    }
+
+    /// <summary>Reserves additional memory for what a request builds from its body, until the request ends.</summary>
+    public bool TryReserveBeside(HttpContext http, string? owner, long bytes) =>
+        bytes <= MemoryBudget.Small || Open(http, owner).TryResize(Math.Min(bytes, LargestRequest));
+
+    /// <summary>
+    /// Waits until all of a request's body is here, and leaves it in the request's reader. It stays reserved until the
+    /// request ends, because the request holds copies of it until then.
+    /// </summary>
+    /// <param name="http">The request.</param>
+    /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
+    /// <param name="longest">The maximum length of the body, in bytes.</param>
+    /// <param name="stop">Cancelled when the client is gone.</param>
+    public async ValueTask<(Receipt Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
+        HttpContext http, string? owner, int longest, CancellationToken stop)
+    {
+        var reader = http.Request.BodyReader;
+        Reservation? memory = null;
+        Timer? stall = null;
+        try
+        {
+            while (true)
+            {
+                var read = await reader.ReadAsync(stop);
+                var length = read.Buffer.Length;
+                var receipt = Receipt.Whole;
+                ReportRead(http, length);
+                if (length > longest)
+                {
+                    receipt = Receipt.TooLong;
+                }
+                else if (length > Free && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone))
+                {
+                    receipt = Receipt.NoRoom;
+                }
+                else if (read.IsCompleted)
+                {
+                    return (Receipt.Whole, read.Buffer);
+                }
+                else if (read.IsCanceled && stall is not null)
+                {
+                    receipt = Receipt.Stalled;
+                }
+
+                if (receipt != Receipt.Whole)
+                {
+                    // Release the memory at once, so that some of many concurrent bodies can complete.
+                    memory?.Dispose();
+                    reader.AdvanceTo(read.Buffer.End);
+                    return (receipt, default);
+                }
+
+                reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+                if (length > Block)
+                {
+                    stall ??= new Timer(static state => ((PipeReader)state!).CancelPendingRead(), reader,
+                        Timeout.Infinite, Timeout.Infinite);
+                    stall.Change(longestStall, Timeout.InfiniteTimeSpan);
+                }
+            }
+        }
+        finally
+        {
+            // The timer must not cancel a read of the connection's next request.
+            await (stall?.DisposeAsync() ?? default);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>
+/// The maximum numbers of connections that a node accepts. Each connection is an open file, and enough files must
+/// remain for the log and the rows, or the node could not continue.
+/// </summary>
+/// <param name="Http">The limit for connections from clients.</param>
+/// <param name="Peers">The limit for connections from other nodes.</param>
+/// <param name="Files">How many files the node may have open in all.</param>
+internal sealed record ConnectionLimits(int Http, int Peers, long Files)
+{
+    /// <summary>The cap on the default limit, because each connection also takes memory.</summary>
+    public const int MostHttp = 32_768;
+
+    private const int MostPeers = 1024;
+
+    /// <summary>
+    /// Computes the limits of this process. Call it when its libraries are loaded and it has no connection yet.
+    /// </summary>
+    /// <param name="stated">How many connections clients may have; null for half of the files that are left.</param>
+    public static ConnectionLimits OfProcess(int? stated) => Of(OpenFiles.Limit, OpenFiles.CountUsed(), stated);
+
+    /// <summary>Computes the limits from a number of files.</summary>
+    /// <param name="files">How many files the node may have open.</param>
+    /// <param name="used">How many it has open without any connection.</param>
+    /// <param name="stated">How many connections clients may have; null for half of the files that are left.</param>
+    public static ConnectionLimits Of(long files, long used, int? stated = null)
+    {
+        var left = Math.Max(1, files - used);
+        var peers = (int)Math.Clamp(left / 8, 1, MostPeers);
+        // A specified limit is capped so that a quarter of the files remain for the node itself.
+        var http = stated is { } most ? Math.Min(most, (left * 3 / 4) - peers) : Math.Min(MostHttp, left / 2);
+        return new ConnectionLimits((int)Math.Max(1, http), peers, files);
+    }
+}

@@ -1,0 +1,40 @@
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>The connection slots of a node's two ports, and the budgets that follow from the same limits.</summary>
+internal sealed class NodeConnections
+{
+    /// <summary>Creates the slots and the budgets.</summary>
+    /// <param name="limits">The numbers of slots.</param>
+    /// <param name="logging">Creates the logger that warns when all slots are taken.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="plan">How the heap is divided; null for the default.</param>
+    public NodeConnections(ConnectionLimits limits, ILoggerFactory logging, TimeProvider time, MemoryPlan? plan = null)
+    {
+        var log = logging.CreateLogger("RaftCluster.Node.Connections");
+        Limits = limits;
+        Budgets = new NodeBudgets(plan ?? MemoryPlan.OfProcess, limits.Files, limits.Http);
+        Http = new ConnectionPlaces("http", limits.Http, time, log)
+        {
+            Memory = Budgets.Connections,
+            Handshakes = Budgets.Handshakes,
+            UnreadInput = Budgets.UnreadInput,
+            Crowd = Budgets.Crowd,
+        };
+        Peers = new ConnectionPlaces("peer", limits.Peers, time, log);
+    }
+
+    /// <summary>The numbers of slots.</summary>
+    public ConnectionLimits Limits { get; }
+
+    /// <summary>The node's budgets, whose files follow from these limits.</summary>
+    public NodeBudgets Budgets { get; }
+
+    /// <summary>The slots for clients.</summary>
+    public ConnectionPlaces Http { get; }
+
+    /// <summary>The slots for other nodes.</summary>
+    public ConnectionPlaces Peers { get; }
+}

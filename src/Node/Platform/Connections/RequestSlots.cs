@@ -1,0 +1,54 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>
+/// Reserves memory for the concurrent requests of one HTTP/2 connection. It reserves for several requests at a time and
+/// releases lazily, so that a request on a busy connection only compares two numbers.
+/// </summary>
+internal sealed class RequestSlots
+{
+    /// <summary>The memory that Kestrel and the node use for an open request with a short body and response.</summary>
+    public const int Cost = 16 << 10;
+
+    private const int Step = 4;
+
+    private readonly Stack<Reservation> _steps = new();
+    private volatile int _count = 1;
+
+    /// <summary>How many requests it covers. The first is part of the connection's own cost.</summary>
+    public int Count => _count;
+
+    /// <summary>Grows the reservation until it covers this many requests.</summary>
+    public bool TryCover(int requests, MemoryBudget pool, string? owner)
+    {
+        lock (_steps)
+        {
+            while (_count < requests)
+            {
+                if (pool.TryReserve(Step * Cost, owner) is not { } step)
+                {
+                    return false;
+                }
+
+                _steps.Push(step);
+                _count += Step;
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>Releases the memory that this many requests do not need.</summary>
+    public void Trim(int requests)
+    {
+        lock (_steps)
+        {
+            while (_count - Step >= requests && _steps.TryPop(out var step))
+            {
+                _count -= Step;
+                step.Dispose();
+            }
+        }
+    }
+}

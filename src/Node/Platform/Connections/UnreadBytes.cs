@@ -1,0 +1,123 @@
+using RaftCluster.Node.Platform.Budgets;
+
+namespace RaftCluster.Node.Platform.Connections;
+
+/// <summary>
+/// Reserves memory for the bytes that Kestrel has buffered on one HTTP/2 connection and that no request has read yet.
+/// Flow control lets each connection send megabytes of them. Thread-safe.
+/// </summary>
+/// <param name="memory">The connection's reservation.</param>
+internal sealed class UnreadBytes(Reservation memory)
+{
+    /// <summary>This many bytes need no reservation: the fixed charge for each connection covers them.</summary>
+    public const int Free = 16 << 10;
+
+    private const int Step = 32 << 10;
+
+    private readonly Dictionary<int, Counts> _streams = [];
+    private long _total;
+    private TaskCompletionSource? _fewer;
+
+    /// <summary>Whether the connection has enough reserved, so that it may receive more.</summary>
+    public bool IsReserved => Volatile.Read(ref _total) <= Free + memory.Amount;
+
+    /// <summary>Counts the memory of a request's headers, until the request ends.</summary>
+    /// <param name="stream">The request's stream.</param>
+    /// <param name="bytes">Their size.</param>
+    /// <param name="isNew">Whether they begin the request.</param>
+    public void AddHeaders(int stream, long bytes, bool isNew)
+    {
+        lock (_streams)
+        {
+            if (_streams.TryGetValue(stream, out var counts) || isNew)
+            {
+                Set(stream, counts, counts with { Headers = counts.Headers + bytes });
+            }
+        }
+    }
+
+    /// <summary>Counts a part of a request's body. The server drops those of requests that have ended.</summary>
+    public void AddBody(int stream, long bytes)
+    {
+        lock (_streams)
+        {
+            if (_streams.TryGetValue(stream, out var counts))
+            {
+                Set(stream, counts, counts with { Received = counts.Received + bytes });
+            }
+        }
+    }
+
+    /// <summary>Records how many bytes of its body a request has consumed or reserved in total.</summary>
+    public void SetRead(int stream, long bytes)
+    {
+        lock (_streams)
+        {
+            if (_streams.TryGetValue(stream, out var counts))
+            {
+                Set(stream, counts, counts with { Read = Math.Max(counts.Read, bytes) });
+            }
+        }
+    }
+
+    /// <summary>Stops counting for a request that has ended.</summary>
+    public void Remove(int stream)
+    {
+        lock (_streams)
+        {
+            if (_streams.Remove(stream, out var counts))
+            {
+                Change(-counts.Unread);
+            }
+        }
+    }
+
+    /// <summary>Reserves for all that is unread.</summary>
+    /// <returns>Null on success; otherwise a task that completes when requests have read some of the bytes.</returns>
+    public Task? Reserve()
+    {
+        lock (_streams)
+        {
+            if (IsReserved || memory.TryResize(Needed()))
+            {
+                return null;
+            }
+
+            _fewer ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            return _fewer.Task;
+        }
+    }
+
+    /// <summary>Completes the task that <see cref="Reserve"/> has returned.</summary>
+    public void Wake()
+    {
+        lock (_streams)
+        {
+            _fewer?.SetResult();
+            _fewer = null;
+        }
+    }
+
+    private long Needed() => Math.Max(0, _total - Free + Step - 1) / Step * Step;
+
+    private void Set(int stream, Counts before, Counts after)
+    {
+        _streams[stream] = after;
+        Change(after.Unread - before.Unread);
+    }
+
+    private void Change(long more)
+    {
+        _total += more;
+        if (more < 0)
+        {
+            memory.Resize(Math.Min(memory.Amount, Needed()));
+            Wake();
+        }
+    }
+
+    private readonly record struct Counts(long Headers, long Received, long Read)
+    {
+        public long Unread => Math.Max(0, Headers + Math.Max(0, Received - Read) - BodyReceiver.Free);
+    }
+}

@@ -1,0 +1,57 @@
+using System.Runtime.InteropServices;
+
+namespace RaftCluster.Node.Platform.Logging;
+
+/// <summary>
+/// Holds the minimum log level. SIGUSR1 switches a running node to debug, and the next one switches it back. That
+/// avoids a restart, after which the problem may be gone.
+/// </summary>
+/// <param name="stated">The level from the options.</param>
+internal sealed partial class LevelSwitch(LogLevel stated) : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
+{
+    /// <summary>SIGUSR1, by its number on Linux.</summary>
+    private const PosixSignal Signal = (PosixSignal)10;
+
+    private Action<LoggerFilterOptions, string?>? _changed;
+    private bool _isDetailed;
+
+    /// <inheritdoc/>
+    public LoggerFilterOptions CurrentValue
+    {
+        get
+        {
+            var level = Level;
+            var filter = new LoggerFilterOptions { MinLevel = level };
+            // Kestrel's messages about each request and connection are logged only at debug level.
+            filter.Rules.Add(new LoggerFilterRule(
+                providerName: null, "Microsoft", logLevel: null, (_, _, at) => at >= LogLevel.Warning || level <= LogLevel.Debug));
+            return filter;
+        }
+    }
+
+    private LogLevel Level => _isDetailed ? LogLevel.Debug : stated;
+
+    /// <summary>Registers the signal handler.</summary>
+    /// <param name="log">Gets a message at each switch.</param>
+    /// <returns>The registration; null if the system has no such signal.</returns>
+    public IDisposable? Listen(ILogger log) => !OperatingSystem.IsLinux() ? null : PosixSignalRegistration.Create(Signal, context =>
+    {
+        context.Cancel = true; // It would end the process.
+        _isDetailed = !_isDetailed;
+        _changed?.Invoke(CurrentValue, null);
+        LogSwitched(log, Level);
+    });
+
+    /// <inheritdoc/>
+    public LoggerFilterOptions Get(string? name) => CurrentValue;
+
+    /// <inheritdoc/>
+    public IDisposable? OnChange(Action<LoggerFilterOptions, string?> listener)
+    {
+        _changed += listener;
+        return null; // The factory lives as long.
+    }
+
+    [LoggerMessage(14, LogLevel.Warning, "logs from level {Level} on, until SIGUSR1 comes again")]
+    private static partial void LogSwitched(ILogger log, LogLevel level);
+}

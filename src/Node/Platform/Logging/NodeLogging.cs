@@ -1,0 +1,49 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Logging.Console;
+using Microsoft.Extensions.Options;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Platform.Logging;
+
+/// <summary>
+/// Sets up the node's log. It goes to standard error, so that standard output stays free for the output of commands.
+/// </summary>
+internal static class NodeLogging
+{
+    /// <summary>
+    /// Creates the logger factory by hand, because a dependency injection container would take a tenth of the node's
+    /// startup time.
+    /// </summary>
+    /// <param name="options">The node's options.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="levels">The minimum log level.</param>
+    /// <param name="beside">An additional provider for the same messages; null for none.</param>
+    public static ILoggerFactory Create(NodeOptions options, TimeProvider time, LevelSwitch levels, ILoggerProvider? beside = null)
+    {
+        ConsoleFormatter formatter = options.LogFormat == LogFormat.Json ? new JsonLineFormatter(time) : new LineFormatter(time);
+        var console = new ConsoleLoggerProvider(
+            new Unchanging<ConsoleLoggerOptions>(new ConsoleLoggerOptions
+            {
+                LogToStandardErrorThreshold = LogLevel.Trace,
+                FormatterName = formatter.Name,
+            }),
+            [formatter]);
+        FailStop.WriteOutFirst(console);
+        var factory = new LoggerFactory(beside is null ? [] : [beside], levels);
+        // A provider that is added this way is disposed with the factory, which flushes the last lines. The additional
+        // one belongs to the caller.
+        factory.AddProvider(console);
+        return factory;
+    }
+
+    /// <summary>Options that are read once.</summary>
+    private sealed class Unchanging<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(T value)
+        : IOptionsMonitor<T>
+    {
+        public T CurrentValue => value;
+
+        public T Get(string? name) => value;
+
+        public IDisposable? OnChange(Action<T, string?> listener) => null;
+    }
+}

@@ -1,0 +1,121 @@
+using System.Security.Cryptography;
+using System.Text;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>
+/// The tokens of <c>--admin-token-file</c>, which may do everything, whatever state the cluster is in. All nodes have
+/// the same file, because they authenticate to each other with its first token. To rotate a token, list both the old
+/// and the new one for a while.
+/// </summary>
+internal sealed partial class AdminTokens
+{
+    /// <summary>The minimum length of a token. A shorter one could be guessed.</summary>
+    public const int ShortestLength = 20;
+
+    private readonly WatchedFiles<Set> _files;
+
+    private AdminTokens(WatchedFiles<Set> files) => _files = files;
+
+    /// <summary>Reads the file, and reads it again when it changes.</summary>
+    /// <param name="file">The file.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">
+    /// Gets a warning if the file later becomes invalid. Tokens that it no longer has are withdrawn even then.
+    /// </param>
+    /// <exception cref="InvalidDataException">The file's content is invalid.</exception>
+    /// <exception cref="IOException">It can't be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
+    public static AdminTokens Open(string file, TimeProvider time, ILogger log)
+    {
+        var isFirst = true;
+        var files = new WatchedFiles<Set>([file], contents => Set.Read(file, contents[0], isFirst, log), time, log)
+        {
+            Fallback = why =>
+            {
+                LogWithdrawn(log, why);
+                return Set.None;
+            },
+        };
+        isFirst = false;
+        return new AdminTokens(files);
+    }
+
+    /// <summary>The token that this node presents to other nodes.</summary>
+    public string Own => _files.Current.First;
+
+    /// <summary>
+    /// Whether a token is in the file. The comparison takes constant time, so it does not reveal how much of a token is
+    /// right.
+    /// </summary>
+    public bool Has(string token)
+    {
+        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(token));
+        var has = false;
+        foreach (var known in _files.Current.Hashes)
+        {
+            has |= CryptographicOperations.FixedTimeEquals(known, hash);
+        }
+
+        return has;
+    }
+
+    [LoggerMessage(1806, LogLevel.Warning, "{Reason}; that line is skipped")]
+    private static partial void LogSkipped(ILogger log, string reason);
+
+    [LoggerMessage(
+        1807, LogLevel.Warning, "the administrators' tokens are withdrawn, and other nodes reject this one: {Reason}")]
+    private static partial void LogWithdrawn(ILogger log, string reason);
+
+    private sealed record Set(string First, byte[][] Hashes)
+    {
+        public static Set None { get; } = new("withdrawn", []);
+
+        /// <summary>
+        /// Parses the file. An invalid line is an error at startup. Later it is skipped, so that changes to the other
+        /// lines take effect.
+        /// </summary>
+        public static Set Read(string file, byte[] content, bool isFirst, ILogger log)
+        {
+            var text = TextFile.Decode(content);
+            var tokens = new List<string>();
+            foreach (var (number, token) in TokenLines.Of(text))
+            {
+                if (token.Length >= ShortestLength && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+                {
+                    tokens.Add(token);
+                    continue;
+                }
+
+                // Never include the line's content, because the message is logged.
+                var wrong = $"{file} holds no token in line {number}: {ShortestLength} characters or more of ASCII are "
+                    + "expected, without spaces. A comment begins with #";
+                if (isFirst)
+                {
+                    throw new InvalidDataException(wrong);
+                }
+
+                LogSkipped(log, wrong);
+            }
+
+            return tokens.Count > 0
+                ? new Set(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
+                : throw new InvalidDataException(
+                    $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
+                    + NameComment(text));
+        }
+
+        /// <summary>Describes the comment line that was most likely meant as a token, for the error message.</summary>
+        private static string NameComment(string text)
+        {
+            var lines = text.ReplaceLineEndings("\n").Split('\n');
+            var longest = lines.Where(line => line.Any(char.IsLetterOrDigit) && !TokenLines.Of(line).Any())
+                .MaxBy(line => line.Split(' ').Max(word => word.Length));
+            return longest is null
+                ? ""
+                : $". Line {Array.IndexOf(lines, longest) + 1} counts as a comment, because it begins with "
+                    + $"'{longest.Trim().TrimStart('\uFEFF')[0]}'";
+        }
+    }
+}

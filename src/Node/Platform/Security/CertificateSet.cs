@@ -1,0 +1,107 @@
+using System.Collections.Immutable;
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>A node's certificate with its key, and the CAs that it trusts.</summary>
+/// <param name="Own">The node's certificate.</param>
+/// <param name="Context">
+/// The certificate with its key and intermediate certificates, as TLS connections need them.
+/// </param>
+/// <param name="Authorities">The CAs.</param>
+/// <param name="Name">
+/// A DNS name that every node's certificate must have in addition to the node's own; null for none.
+/// </param>
+/// <param name="Unreadable">Descriptions of the certificates in the files that can't be parsed.</param>
+internal sealed record CertificateSet(
+    X509Certificate2 Own,
+    SslStreamCertificateContext Context,
+    X509Certificate2Collection Authorities,
+    string? Name,
+    ImmutableArray<string> Unreadable)
+{
+    /// <summary>Parses the contents of the files.</summary>
+    /// <param name="files">The paths of the files.</param>
+    /// <param name="contents">Certificate, key and CAs.</param>
+    /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
+    public static CertificateSet Read(TlsOptions files, byte[][] contents)
+    {
+        var (shown, authorities) = (PemFile.Read(contents[0]), PemFile.Read(contents[2]));
+        var chain = Certificates(files.Certificate, shown);
+        var own = NodeKey.Join(files, chain, contents[1]);
+        if (files.Name is { } name && !own.MatchesHostname(name, allowCommonName: false))
+        {
+            throw new InvalidDataException($"{files.Certificate} does not name {name}, as --tls-name says that every node's certificate does");
+        }
+
+        if (OperatingSystem.IsWindows())
+        {
+            // Windows can't use a key for TLS that exists only in this process's memory.
+            own = X509CertificateLoader.LoadPkcs12(own.Export(X509ContentType.Pkcs12), null);
+        }
+
+        return new CertificateSet(
+            own,
+            SslStreamCertificateContext.Create(own, chain, offline: true),
+            Certificates(files.Authorities, authorities),
+            files.Name,
+            [
+                .. shown.Unreadable.Select(which => $"{files.Certificate}: {which}"),
+                .. authorities.Unreadable.Select(which => $"{files.Authorities}: {which}"),
+            ]);
+    }
+
+    /// <summary>
+    /// Checks that a peer's certificate is valid now, is signed by one of the nodes' CAs, and has the required name.
+    /// </summary>
+    /// <param name="shown">The certificate that the peer presented; null for none.</param>
+    /// <param name="sent">The chain that the peer sent with it.</param>
+    /// <returns>Why it is not trusted; null if it is.</returns>
+    public string? Distrust(X509Certificate? shown, X509Chain? sent) =>
+        shown is not X509Certificate2 certificate ? "it shows no certificate"
+        : StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status
+            ? $"its certificate, {certificate.Subject}, is not to be trusted: " + string.Join("; ", status.Select(one => one.StatusInformation.Trim()))
+        : Name is null || certificate.MatchesHostname(Name, allowCommonName: false) ? null
+        : $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
+
+    /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
+    /// <param name="certificate">The certificate.</param>
+    /// <param name="between">The intermediate certificates.</param>
+    public X509ChainStatus[] StatusOf(X509Certificate2 certificate, X509Certificate2Collection? between) =>
+        StatusOf(certificate, Authorities, [.. between ?? []]);
+
+    /// <summary>The errors of a certificate's chain to the given CAs; empty if it is trusted.</summary>
+    /// <param name="certificate">The certificate.</param>
+    /// <param name="authorities">The CAs.</param>
+    /// <param name="between">The intermediate certificates.</param>
+    /// <param name="use">The extended key usage that it must have, if it lists any; null for any usage.</param>
+    public static X509ChainStatus[] StatusOf(
+        X509Certificate2 certificate, X509Certificate2Collection authorities, X509Certificate2[] between, Oid? use = null)
+    {
+        using var chain = new X509Chain();
+        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+        chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
+        chain.ChainPolicy.ExtraStore.AddRange(between);
+        if (use is not null)
+        {
+            _ = chain.ChainPolicy.ApplicationPolicy.Add(use);
+        }
+
+        // There is no revocation. A stolen key is excluded by replacing the CA: docs/operate/security.md.
+        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
+        chain.ChainPolicy.DisableCertificateDownloads = true;
+        return chain.Build(certificate) ? [] : chain.ChainStatus;
+    }
+
+    /// <summary>The certificates that a file holds.</summary>
+    /// <exception cref="InvalidDataException">It holds none, or a damaged one.</exception>
+    public static X509Certificate2Collection Certificates(string file, PemFile read) => read switch
+    {
+        { Certificates.Count: > 0 } => read.Certificates,
+        { Unreadable: [var first, ..] } => throw new InvalidDataException($"{file} is damaged: {first}"),
+        _ => throw new InvalidDataException($"{file} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on"),
+    };
+}

@@ -1,0 +1,83 @@
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>The result of validating a client's certificate.</summary>
+/// <param name="Name">Its common name if it is trusted; otherwise null.</param>
+/// <param name="Doubt">Why it is not trusted; null if it is.</param>
+internal sealed record ClientIdentity(string? Name, string? Doubt);
+
+/// <summary>
+/// Authenticates clients by their certificates, against the CAs of <c>--tls-client-ca</c>. A client's identity is the
+/// common name of its certificate.
+/// </summary>
+internal sealed class ClientAuthorities
+{
+    private const string CommonName = "2.5.4.3";
+
+    private static readonly Oid _clientAuthentication = new("1.3.6.1.5.5.7.3.2");
+
+    private readonly WatchedFiles<X509Certificate2Collection> _files;
+    private readonly ConditionalWeakTable<X509Certificate2, Known> _known = [];
+
+    /// <summary>Reads the file, and reads it again when it changes.</summary>
+    /// <param name="file">The file.</param>
+    /// <param name="isRequired">Whether a client without such a certificate is rejected at the handshake.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">Gets a warning if the file later becomes unusable.</param>
+    /// <exception cref="InvalidDataException">The file's content is invalid.</exception>
+    /// <exception cref="IOException">It can't be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
+    public ClientAuthorities(string file, bool isRequired, TimeProvider time, ILogger log)
+    {
+        IsRequired = isRequired;
+        _files = new WatchedFiles<X509Certificate2Collection>(
+            [file], contents => CertificateSet.Certificates(file, PemFile.Read(contents[0])), time, log);
+    }
+
+    /// <summary>Whether a client without such a certificate is rejected at the handshake.</summary>
+    public bool IsRequired { get; }
+
+    /// <summary>
+    /// Identifies the client that presented a certificate. When the CAs are replaced, the result changes for open
+    /// connections too.
+    /// </summary>
+    /// <param name="shown">The certificate.</param>
+    /// <param name="sent">The chain that was sent at the handshake; null in later calls.</param>
+    public ClientIdentity Identify(X509Certificate2 shown, X509Chain? sent = null)
+    {
+        var authorities = _files.Current;
+        if (_known.TryGetValue(shown, out var known) && ReferenceEquals(known.By, authorities))
+        {
+            return known.Identity;
+        }
+
+        // Copy the intermediate certificates, because the handshake's own do not outlive it.
+        var between = known?.Between ?? [.. (sent?.ChainPolicy.ExtraStore ?? []).Select(one => X509CertificateLoader.LoadCertificate(one.RawData))];
+        var status = CertificateSet.StatusOf(shown, authorities, between, _clientAuthentication);
+        ClientIdentity identity;
+        if (status.Length > 0)
+        {
+            identity = new ClientIdentity(null, $"the certificate of {shown.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}");
+        }
+        else
+        {
+            identity = NameOf(shown) is { } name
+                ? new ClientIdentity(name, null)
+                : new ClientIdentity(null, $"the certificate of {shown.Subject} has no common name");
+        }
+
+        _known.AddOrUpdate(shown, new Known(authorities, between, identity));
+        return identity;
+    }
+
+    private static string? NameOf(X509Certificate2 certificate) => certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+        .Where(static part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonName)
+        .Select(static part => part.GetSingleElementValue())
+        .FirstOrDefault(static name => !string.IsNullOrEmpty(name));
+
+    private sealed record Known(X509Certificate2Collection By, X509Certificate2[] Between, ClientIdentity Identity);
+}

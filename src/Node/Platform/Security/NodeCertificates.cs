@@ -1,0 +1,228 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Faults;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>
+/// Provides the TLS settings of a node's ports and outgoing connections, from its certificate and the nodes' CAs. A
+/// peer counts as a node if it presents a certificate from such a CA that names that node: by its id, or by the host of
+/// one of its addresses.
+/// </summary>
+internal sealed partial class NodeCertificates : IPeerProtection
+{
+    private readonly WatchedFiles<CertificateSet> _files;
+    private readonly ClearCallers? _clear;
+    private readonly ILogger _log;
+    private string? _lastDoubt;
+    private Member? _self;
+
+    private NodeCertificates(TlsOptions options, TimeProvider time, ILogger log)
+    {
+        (_clear, _log) = (options.IsOptional ? new ClearCallers(time, log) : null, log);
+        Clients = options.ClientAuthorities is { } clients ? new ClientAuthorities(clients, options.IsClientRequired, time, log) : null;
+        _files = new WatchedFiles<CertificateSet>(
+            [options.Certificate, options.Key, options.Authorities], contents => CertificateSet.Read(options, contents), time, log, Worse);
+        Warn(_ => true);
+    }
+
+    /// <summary>Reads the files, and reads them again when they change.</summary>
+    /// <param name="options">The paths of the files.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="log">
+    /// Gets a warning if the files later become unusable. The previous certificates then stay in use.
+    /// </param>
+    /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
+    /// <exception cref="IOException">A file can't be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">A file may not be read.</exception>
+    public static NodeCertificates Open(TlsOptions options, TimeProvider time, ILogger log) => new(options, time, log);
+
+    /// <summary>
+    /// Sets this node's id and addresses, once they are known. From then on a replacement certificate that names
+    /// another node is rejected.
+    /// </summary>
+    public void BeOf(Member self)
+    {
+        _self = self;
+        Warn(reason => reason is CertificateDoubts.Reason.Node or CertificateDoubts.Reason.Address);
+    }
+
+    /// <summary>The certificate that this node presents now.</summary>
+    public X509Certificate2 Own => _files.Current.Own;
+
+    /// <summary>Whether plaintext connections are accepted too.</summary>
+    public bool IsOptional => _clear is not null;
+
+    /// <summary>The CAs of clients' certificates; null if clients present none.</summary>
+    public ClientAuthorities? Clients { get; }
+
+    /// <summary>
+    /// The TLS settings of the HTTP port. Clients are asked for a certificate if CAs for them are configured.
+    /// </summary>
+    public PortProtection ForClients => new(
+        () => Clients is null ? new() { ServerCertificateContext = _files.Current.Context } : new()
+        {
+            ServerCertificateContext = _files.Current.Context,
+            ClientCertificateRequired = true,
+            RemoteCertificateValidationCallback = (_, shown, chain, _) => Takes(Clients, shown as X509Certificate2, chain),
+            // A resumed session has no certificate chain.
+            AllowTlsResume = false,
+        },
+        _clear);
+
+    /// <summary>
+    /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs.
+    /// </summary>
+    public PortProtection ForPeers => new(
+        () => new()
+        {
+            ServerCertificateContext = _files.Current.Context,
+            ClientCertificateRequired = true,
+            RemoteCertificateValidationCallback = (_, shown, chain, _) => Tell("a node that calls", _files.Current.Distrust(shown, chain)) is null,
+        },
+        _clear);
+
+    /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
+    /// <param name="known">
+    /// The members that this node knows. If there are none yet, the certificate must name the requested host.
+    /// </param>
+    public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) => new()
+    {
+        RemoteCertificateValidationCallback = (asked, shown, chain, _) => _files.Current.Distrust(shown, chain) is null
+            && shown is X509Certificate2 certificate
+            && (Names(certificate, ((SslStream)asked).TargetHostName) || known().Any(member => IsOf(certificate, member.Id, member))),
+        LocalCertificateSelectionCallback = Show,
+    };
+
+    /// <summary>The TLS settings for calling this node over loopback, which its certificate need not name.</summary>
+    public SslClientAuthenticationOptions ToItself() => new()
+    {
+        RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Distrust(shown, chain) is null,
+        LocalCertificateSelectionCallback = Show,
+    };
+
+    /// <inheritdoc/>
+    public bool Covers(Member to) => !IsOptional || to.Url.Scheme == Uri.UriSchemeHttps;
+
+    /// <inheritdoc/>
+    public async ValueTask<Stream> ProtectAsync(Stream connection, Member to, CancellationToken token)
+    {
+        var set = _files.Current;
+        string? doubt = null;
+        var secured = new SslStream(connection);
+        try
+        {
+            await secured.AuthenticateAsClientAsync(
+                new SslClientAuthenticationOptions
+                {
+                    ClientCertificateContext = set.Context,
+                    RemoteCertificateValidationCallback = (_, shown, chain, _) =>
+                        (doubt = set.Distrust(shown, chain) ?? Doubt(shown as X509Certificate2, to.Id, to)) is null,
+                },
+                token).ConfigureAwait(false);
+            return secured;
+        }
+        catch (AuthenticationException refused)
+        {
+            await secured.DisposeAsync().ConfigureAwait(false);
+            throw new IOException(Tell(to.Id, doubt) ?? OneLine.Of(refused), refused);
+        }
+        catch
+        {
+            await secured.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <inheritdoc/>
+    public string? Doubt(X509Certificate2? shown, string caller, Member? known) => shown switch
+    {
+        null => IsOptional ? null : $"{caller} shows no certificate",
+        _ when IsOf(shown, caller, known) => null,
+        _ => $"the certificate that {caller} shows names {string.Join(", ", NamesOf(shown))}, and not {caller}"
+            + (known is null ? "" : $" or {known.Url.Host}"),
+    };
+
+    /// <summary>Selects this node's certificate as the client certificate, for nodes that require one.</summary>
+    private X509Certificate2 Show(object asked, string host, X509CertificateCollection own, X509Certificate? remote, string[] issuers) => _files.Current.Own;
+
+    /// <summary>
+    /// Whether a client's handshake is accepted. If certificates are not required, a bad one is reported in the
+    /// response, which says more than a failed connection. Other nodes are clients too.
+    /// </summary>
+    private bool Takes(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
+    {
+        var doubt = shown is null ? "it shows no certificate" : clients.Identify(shown, chain).Doubt;
+        return doubt is null || !clients.IsRequired || IsOfNode(shown, chain) || Tell("a client", doubt) is null;
+    }
+
+    private bool IsOfNode(X509Certificate2? shown, X509Chain? sent)
+    {
+        var set = _files.Current;
+        if (shown is null || set.Distrust(shown, sent) is null)
+        {
+            return shown is not null;
+        }
+
+        // Nodes send no intermediates here, so try this node's own, which are usually the same.
+        return CertificateSet.StatusOf(shown, set.Authorities, [.. set.Context.IntermediateCertificates]).Length == 0
+            && (set.Name is null || Names(shown, set.Name));
+    }
+
+    /// <summary>
+    /// Logs a validation error and returns it. A repeat of the last one is not logged, because a rejected peer keeps
+    /// retrying.
+    /// </summary>
+    private string? Tell(string who, string? doubt)
+    {
+        if (doubt is not null && Interlocked.Exchange(ref _lastDoubt, doubt) != doubt)
+        {
+            LogDoubt(_log, who, doubt);
+        }
+
+        return doubt;
+    }
+
+    private void Warn(Func<CertificateDoubts.Reason, bool> about)
+    {
+        foreach (var (reason, text) in CertificateDoubts.Of(_files.Current, _self))
+        {
+            if (about(reason))
+            {
+                LogOwn(_log, text);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Why a replacement certificate is rejected: it has a kind of problem that the current one does not have. Null if
+    /// it may be used.
+    /// </summary>
+    private string? Worse(CertificateSet now, CertificateSet next)
+    {
+        var had = CertificateDoubts.Of(now, _self).Select(doubt => doubt.Reason).ToHashSet();
+        var worse = CertificateDoubts.Of(next, _self).Where(doubt => !had.Contains(doubt.Reason)).Select(doubt => doubt.Text).ToList();
+        return worse.Count == 0 ? null : string.Join("; ", worse);
+    }
+
+    internal static bool IsOf(X509Certificate2 certificate, string id, Member? member) =>
+        Names(certificate, id)
+        || (member is not null && (Names(certificate, member.Url.Host) || Names(certificate, member.Peer.Host)));
+
+    internal static bool Names(X509Certificate2 certificate, string host) =>
+        Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host.Trim('[', ']'), allowCommonName: false);
+
+    internal static IEnumerable<string> NamesOf(X509Certificate2 certificate)
+    {
+        var names = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault();
+        return names is null ? [certificate.Subject] : names.EnumerateDnsNames().Concat(names.EnumerateIPAddresses().Select(address => address.ToString()));
+    }
+
+    [LoggerMessage(1803, LogLevel.Warning, "{Who} is not accepted as a member of the cluster: {Reason}")]
+    private static partial void LogDoubt(ILogger log, string who, string reason);
+
+    [LoggerMessage(1805, LogLevel.Warning, "{What}")]
+    private static partial void LogOwn(ILogger log, string what);
+}

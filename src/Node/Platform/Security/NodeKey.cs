@@ -1,0 +1,68 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>Pairs the node's private key with its certificate, or explains what is wrong with the key file.</summary>
+internal static class NodeKey
+{
+    /// <summary>
+    /// Finds the key's certificate at any position in a collection, removes it, and returns it with the key attached.
+    /// </summary>
+    /// <param name="files">The paths of the files.</param>
+    /// <param name="certificates">The certificates of the certificate file. The intermediate ones remain in it.</param>
+    /// <param name="content">The content of the key file.</param>
+    /// <exception cref="InvalidDataException">
+    /// The file has no usable key, or the key of another certificate.
+    /// </exception>
+    public static X509Certificate2 Join(TlsOptions files, X509Certificate2Collection certificates, byte[] content)
+    {
+        var key = PemFile.TextOf(content);
+        foreach (var certificate in certificates)
+        {
+            try
+            {
+                var own = X509Certificate2.CreateFromPem(certificate.ExportCertificatePem(), key);
+                certificates.Remove(certificate);
+                return own;
+            }
+            catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
+            {
+                // The key is for another certificate, or invalid. If none matches, the error below says which.
+            }
+        }
+
+        throw new InvalidDataException($"{files.Key} {Fault(files, certificates, key)}");
+    }
+
+    private static string Fault(TlsOptions files, X509Certificate2Collection certificates, string key) =>
+        string.IsNullOrWhiteSpace(key) ? "is empty: a private key is expected (PEM)"
+        : key.Contains("ENCRYPTED", StringComparison.Ordinal)
+            ? $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without"
+        : key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal) ? "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on"
+        : !key.Contains("PRIVATE KEY-----", StringComparison.Ordinal)
+            ? "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"
+                + (key.Contains("CERTIFICATE-----", StringComparison.Ordinal) ? "; it has a certificate, which --tls-cert takes" : "")
+        : IsKey(key) ? $"holds another certificate's key, and not that of {string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}"
+        : "holds a private key that is damaged";
+
+    private static bool IsKey(string pem)
+    {
+        foreach (var make in (Func<AsymmetricAlgorithm>[])[ECDsa.Create, RSA.Create])
+        {
+            try
+            {
+                using var key = make();
+                key.ImportFromPem(pem);
+                return true;
+            }
+            catch (Exception other) when (other is CryptographicException or ArgumentException)
+            {
+                // The key is of another algorithm, or invalid.
+            }
+        }
+
+        return false;
+    }
+}

@@ -1,0 +1,193 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Platform.Space;
+
+/// <summary>
+/// Monitors a node's disk space. It polls the free space frequently, because that costs only a system call, and
+/// measures the data folder on demand, with a short cache.
+/// </summary>
+/// <remarks>
+/// The reserve is space that is left free, not a file that occupies it. Deletes work without such a file: the log
+/// preallocates its next segment, and on a low disk it is truncated and its segments are reused. A file would take the
+/// space from everybody at all times, and once it is deleted, whatever fills the disk would take that space too.
+/// </remarks>
+public sealed partial class NodeSpace : IAsyncDisposable
+{
+    /// <summary>How often the disk is polled in the background.</summary>
+    public static readonly TimeSpan Period = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>
+    /// The maximum age of the last poll before a write. What can be written in that time is a fraction of the smallest
+    /// reserve.
+    /// </summary>
+    public static readonly TimeSpan Fresh = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>How long the measured size of the data folder is cached.</summary>
+    public static readonly TimeSpan Keep = TimeSpan.FromSeconds(2);
+
+    private readonly IVolume _volume;
+    private readonly Func<string> _rows;
+    private readonly long? _stated;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly Lock _measuring = new();
+    private readonly Lock _looking = new();
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+    private Room _room;
+    private long _lookedAt;
+    private bool _unread;
+    private Task<DiskUsage>? _usage;
+    private long _usageAt;
+
+    /// <summary>Starts polling.</summary>
+    /// <param name="node">The node's id.</param>
+    /// <param name="folder">Its data folder, as a full path.</param>
+    /// <param name="rows">The name of the folder in it that holds the rows now.</param>
+    /// <param name="reserve">How many bytes are to stay free; null for <see cref="Reserve.Default"/>.</param>
+    /// <param name="volume">The disk it is on.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="logger">Gets a message when the disk becomes low, and when it recovers.</param>
+    public NodeSpace(string node, string folder, Func<string> rows, long? reserve, IVolume volume, TimeProvider time, ILogger logger)
+    {
+        (Node, Folder, _rows, _stated, _volume, _time, _logger) = (node, folder, rows, reserve, volume, time, logger);
+        _room = new Room(0, 0, 0, 0, IsLow: false);
+        LookAlone();
+        _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
+    }
+
+    /// <summary>The node's id.</summary>
+    public string Node { get; }
+
+    /// <summary>The data folder.</summary>
+    public string Folder { get; }
+
+    /// <summary>The disk space at the last poll.</summary>
+    public Room Room => Volatile.Read(ref _room);
+
+    /// <summary>The stores on the disk. Each poll reads their needs and sets their limits.</summary>
+    public DiskBudget Budget { get; } = new();
+
+    private TimeSpan Age => _time.GetElapsedTime(Interlocked.Read(ref _lookedAt));
+
+    /// <summary>The disk space, no older than <see cref="Fresh"/>, for a caller that is about to write.</summary>
+    public Room Look()
+    {
+        if (Age >= Fresh)
+        {
+            LookOnce(Fresh);
+        }
+
+        return Room;
+    }
+
+    /// <summary>Polls the disk space now.</summary>
+    public Room LookNow()
+    {
+        LookOnce(TimeSpan.Zero);
+        return Room;
+    }
+
+    /// <summary>
+    /// The size of the data folder, no older than <see cref="Keep"/>. Concurrent callers share one measurement.
+    /// </summary>
+    public Task<DiskUsage> UsageAsync(CancellationToken cancellation)
+    {
+        lock (_measuring)
+        {
+            if (_usage is null || (_usage.IsCompleted && (!_usage.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= Keep)))
+            {
+                _usageAt = _time.GetTimestamp();
+                _usage = Task.Run(() => FolderSizes.Of(Folder, _rows()), CancellationToken.None);
+            }
+
+            return _usage.WaitAsync(cancellation);
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync()
+    {
+        using var timer = new PeriodicTimer(Period, _time);
+        while (await timer.WaitForNextTickAsync(_stopping.Token))
+        {
+            LookOnce(TimeSpan.Zero);
+        }
+    }
+
+    private void LookOnce(TimeSpan whenAsOldAs)
+    {
+        lock (_looking)
+        {
+            if (Age < whenAsOldAs)
+            {
+                return; // Another thread polled while this one waited for the lock.
+            }
+
+            LookAlone();
+        }
+
+        var room = Room;
+        Budget.Share(room.Free - room.Reserve);
+    }
+
+    private void LookAlone()
+    {
+        var wasLow = _room.IsLow;
+        Interlocked.Exchange(ref _lookedAt, _time.GetTimestamp());
+        try
+        {
+            Volatile.Write(ref _room, Judge(_volume.Read(), wasLow));
+            _unread = false;
+        }
+        catch (IOException failed)
+        {
+            // The last result stays in effect. A writer gets the disk's own error.
+            if (!_unread)
+            {
+                LogUnread(_logger, Folder, failed.Message);
+            }
+
+            _unread = true;
+        }
+
+        Tell(wasLow);
+    }
+
+    private Room Judge(VolumeRoom read, bool wasLow)
+    {
+        var reserve = _stated ?? Reserve.Default(read.Total);
+        var working = Budget.Working;
+        return new Room(read.Total, read.Free, reserve, working, Reserve.IsLow(wasLow, read.Free, reserve, working));
+    }
+
+    private void Tell(bool wasLow)
+    {
+        var room = _room;
+        if (room.IsLow && !wasLow)
+        {
+            LogLow(_logger, Folder, room.Free, room.Reserve, room.Working, Reserve.Enough(room.Reserve, room.Working));
+        }
+        else if (wasLow && !room.IsLow)
+        {
+            LogEnough(_logger, Folder, room.Free);
+        }
+    }
+
+    [LoggerMessage(1601, LogLevel.Warning,
+        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to work with: only writes that free space are accepted until there are {Enough}")]
+    private static partial void LogLow(ILogger logger, string folder, long free, long reserve, long working, long enough);
+
+    [LoggerMessage(1602, LogLevel.Information, "the disk of {Folder} has {Free} bytes left, which is enough again")]
+    private static partial void LogEnough(ILogger logger, string folder, long free);
+
+    [LoggerMessage(1603, LogLevel.Warning, "the disk of {Folder} does not report its free space: {Reason}")]
+    private static partial void LogUnread(ILogger logger, string folder, string reason);
+}

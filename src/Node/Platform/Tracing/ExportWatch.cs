@@ -1,0 +1,106 @@
+using System.Diagnostics.Tracing;
+using RaftCluster.Node.Platform.Faults;
+
+namespace RaftCluster.Node.Platform.Tracing;
+
+/// <summary>
+/// Logs when spans are lost on the way to the collector, at most once a minute, and when they arrive again. The reason
+/// comes from the OpenTelemetry libraries' diagnostic events.
+/// </summary>
+internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger log, TimeProvider time) : IDisposable
+{
+    /// <summary>The minimum interval between warnings.</summary>
+    public static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _gate = new();
+    private readonly Reasons _reasons = new();
+    private long _queued;
+    private long _handled;
+    private long _failed;
+    private long _lost;
+    private long _told;
+    private long? _toldAt;
+
+    /// <summary>Whether the last log line reported lost spans.</summary>
+    private bool _isTold;
+
+    /// <summary>Counts a span that is offered to the queue, which drops it if it is full.</summary>
+    public void Queued() => Interlocked.Increment(ref _queued);
+
+    /// <summary>Records the result of sending a batch of spans from the queue.</summary>
+    /// <param name="count">How many.</param>
+    /// <param name="arrived">Whether the collector has them.</param>
+    public void Exported(long count, bool arrived)
+    {
+        lock (_gate)
+        {
+            _handled += count;
+            _failed += arrived ? 0 : count;
+            var lost = Lost;
+            if (lost > _lost)
+            {
+                _lost = lost;
+                if (_toldAt is not { } at || time.GetElapsedTime(at) >= Pause)
+                {
+                    (_told, _toldAt, _isTold) = (lost, time.GetTimestamp(), true);
+                    LogLost(log, endpoint, lost, arrived ? "more of them are made than can be sent" : _reasons.Last ?? "the collector rejected them");
+                }
+            }
+            else if (arrived && _isTold)
+            {
+                (_told, _isTold) = (lost, false);
+                LogAgain(log, endpoint, lost);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _reasons.Dispose();
+        lock (_gate)
+        {
+            if (Lost is var lost && lost > _told)
+            {
+                LogLost(log, endpoint, lost, _reasons.Last ?? "the node stops");
+            }
+        }
+    }
+
+    /// <summary>How many spans were certainly lost: their export failed, or the queue had no space for them.</summary>
+    private long Lost => _failed + Math.Max(0, Interlocked.Read(ref _queued) - _handled - queueLength);
+
+    [LoggerMessage(1901, LogLevel.Warning, "traces can't be sent to {Endpoint}, {Lost} spans were lost so far: {Reason}")]
+    private static partial void LogLost(ILogger logger, Uri endpoint, long lost, string reason);
+
+    [LoggerMessage(1902, LogLevel.Information, "traces arrive at {Endpoint} again; {Lost} spans were lost")]
+    private static partial void LogAgain(ILogger logger, Uri endpoint, long lost);
+
+    /// <summary>Captures the last failure that the libraries report.</summary>
+    private sealed class Reasons : EventListener
+    {
+        private const int Longest = 300;
+
+        public string? Last { get; private set; }
+
+        protected override void OnEventSourceCreated(EventSource eventSource)
+        {
+            if (eventSource.Name.StartsWith("OpenTelemetry-", StringComparison.Ordinal))
+            {
+                EnableEvents(eventSource, EventLevel.Warning);
+            }
+        }
+
+        protected override void OnEventWritten(EventWrittenEventArgs eventData)
+        {
+            var parts = eventData.Payload?.ToArray() ?? [];
+            var text = eventData.Message is { } form && parts.Length > 0
+                ? string.Format(System.Globalization.CultureInfo.InvariantCulture, form, parts)
+                : eventData.Message ?? eventData.EventName ?? "";
+            text = OneLine.Of(text);
+            // Drop the stack trace, which does not help an operator.
+            text = text.Split(" | at ")[0];
+            Last = text.Length > Longest ? text[..Longest] + "…" : text;
+        }
+    }
+}

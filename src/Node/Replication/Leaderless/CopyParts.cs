@@ -1,0 +1,100 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The services that all code for tables without a leader shares on one node.</summary>
+/// <param name="Options">The settings.</param>
+/// <param name="Tables">The table definitions.</param>
+/// <param name="Own">Opens this node's replica.</param>
+/// <param name="Gossip">The members, and the progress of tombstone sweeps.</param>
+/// <param name="Guard">Detects a folder that was rolled back or belongs to another history.</param>
+/// <param name="Peers">The connections to the other replicas.</param>
+/// <param name="Layouts">Which members own the partitions of placed tables.</param>
+/// <param name="Time">The clock.</param>
+/// <param name="Logger">Where operators are warned.</param>
+internal sealed record CopyParts(
+    LeaderlessOptions Options, TableRouter Tables, OwnCopy Own, Gossip Gossip, FolderGuard Guard, CopyPeers Peers,
+    Layouts Layouts, TimeProvider Time, ILogger Logger)
+{
+    /// <summary>The counters.</summary>
+    public CopyMeasures Measures { get; } = new();
+
+    /// <summary>Assigns timestamps to writes.</summary>
+    public CopyClock Clock { get; } = new(Time, Options.MaxClockSkew);
+
+    /// <summary>The memory budget for large records.</summary>
+    public MemoryBudget Memory => Options.RecordMemory;
+
+    /// <summary>The rate limit of comparisons and sweeps.</summary>
+    public TokenBucket ComparePace { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
+
+    /// <summary>The rate limit of partition moves.</summary>
+    public TokenBucket MovePace { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
+
+    /// <summary>The members that remember how far this replica has written.</summary>
+    public Witnesses Witnesses { get; } = new(Options.Node, Own, Gossip, Peers, Time);
+
+    /// <summary>The rows of this disk that a table has continued without.</summary>
+    public GivenUpRows GivenUp { get; } = new(Options, Tables, Own, Gossip, Layouts);
+
+    /// <summary>The acknowledged writes that reached no majority.</summary>
+    public IsolatedWrites Isolated { get; } = new(Own, Logger);
+
+    /// <summary>Opens this node's replica of a table for a client's request.</summary>
+    public async ValueTask<LocalCopy> OpenAsync(Table table, CancellationToken cancellation)
+    {
+        await Witnesses.AwaitGreetingAsync(cancellation).ConfigureAwait(false);
+        var copy = await Own.OpenAsync(table.Created).ConfigureAwait(false);
+        await Gossip.KeepHistoryAsync().ConfigureAwait(false);
+        return copy;
+    }
+
+    /// <summary>The nodes that store a partition.</summary>
+    public HolderSet HoldersOf(long partition) =>
+        CopyKey.IsPlaced(partition) ? Layouts.HoldersOf(partition) : Gossip.Voters;
+
+    /// <summary>
+    /// Rejects a request if this node can't serve the table yet, or the quorum sizes don't fit the table; otherwise
+    /// null.
+    /// </summary>
+    public RowOutcome? Check(Table table, RowOptions options)
+    {
+        if (Gossip.FormerHistory is not null)
+        {
+            return new RowOutcome.FormerHistory();
+        }
+
+        if (GivenUp.Blocks(table.Created))
+        {
+            return new RowOutcome.GivenUp();
+        }
+
+        if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
+        {
+            return options.Check(Gossip.Voters.Copies);
+        }
+
+        return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded() : options.Check(n);
+    }
+
+    /// <summary>Prepares the merge of a record into this node's replica.</summary>
+    public Intake Admit(in CopyRequest write) => new(write, this);
+
+    /// <summary>
+    /// Rejects a request for a table that was dropped, or has abandoned this disk. Called after the other replicas have
+    /// responded, because they may be the first to know.
+    /// </summary>
+    public RowOutcome? RefuseDropped(Table table)
+    {
+        if (Tables.IsDropped(table.Created))
+        {
+            return new RowOutcome.TableDropped();
+        }
+
+        return GivenUp.Blocks(table.Created) ? new RowOutcome.GivenUp() : null;
+    }
+}

@@ -1,0 +1,81 @@
+using System.Text;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// A high-water mark: how far a replica has written. Other nodes remember it, so a folder that is behind a mark which
+/// it once reported knows that it was rolled back.
+/// </summary>
+/// <param name="Disk">The replica's id.</param>
+/// <param name="Run">The id that it generated when it was opened. Later runs have higher ones.</param>
+/// <param name="Position">The last entry of its log that changed rows in that run; 0 for none.</param>
+internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
+{
+    /// <summary>The length of a written mark.</summary>
+    public const int Length = 3 * sizeof(long);
+
+    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
+    public static FolderMark Read(ref FrameReader reader) => new(reader.UInt64(), reader.UInt64(), reader.Int64());
+
+    /// <summary>Writes it.</summary>
+    public void Write(BinaryWriter writer)
+    {
+        writer.Write(Disk);
+        writer.Write(Run);
+        writer.Write(Position);
+    }
+}
+
+/// <summary>
+/// What a frame between replicas reports about its sender, after the gossip state. <see cref="FolderGuard"/> checks it.
+/// Nodes before 0.4.0 neither send nor read it.
+/// </summary>
+/// <param name="Node">The sender's name.</param>
+/// <param name="History">The id of its cluster's history.</param>
+/// <param name="Own">The sender's own mark.</param>
+/// <param name="Yours">The highest mark that it remembers of the receiver.</param>
+/// <param name="Lineage">The ancestors of the history; null when it knows none.</param>
+internal sealed record FrameSender(string Node, ulong History, FolderMark Own, FolderMark Yours, CopyLineage? Lineage)
+{
+    /// <summary>Reads it; null for no bytes.</summary>
+    /// <exception cref="InvalidDataException">The bytes end too early.</exception>
+    public static FrameSender? Read(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.IsEmpty)
+        {
+            return null;
+        }
+
+        var reader = new FrameReader(bytes);
+        return new FrameSender(
+            reader.Text(),
+            reader.UInt64(),
+            FolderMark.Read(ref reader),
+            FolderMark.Read(ref reader),
+            reader.Byte() == 0 ? null : CopyLineage.Read(ref reader));
+    }
+
+    /// <summary>Writes a name as <see cref="FrameReader.Text"/> reads it.</summary>
+    public static void WriteName(BinaryWriter writer, string name)
+    {
+        var bytes = Encoding.UTF8.GetBytes(name);
+        writer.Write((byte)bytes.Length);
+        writer.Write(bytes);
+    }
+
+    /// <summary>Encodes a gossip state followed by this.</summary>
+    public byte[] EncodeBehind(byte[] facts)
+    {
+        using var bytes = new MemoryStream(facts.Length + (4 * FolderMark.Length));
+        using var writer = new BinaryWriter(bytes);
+        writer.Write(facts);
+        WriteName(writer, Node);
+        writer.Write(History);
+        Own.Write(writer);
+        Yours.Write(writer);
+        writer.Write(Lineage is not null);
+        Lineage?.Write(writer);
+        return bytes.ToArray();
+    }
+}

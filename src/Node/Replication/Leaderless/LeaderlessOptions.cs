@@ -1,0 +1,87 @@
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Space;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The settings of a node's tables without a leader.</summary>
+/// <param name="Node">This node's name.</param>
+/// <param name="Data">Its data folder.</param>
+internal sealed record LeaderlessOptions(string Node, string Data)
+{
+    /// <summary>The most of the disk reserve that read repairs must leave free, for deletes and the log.</summary>
+    private const long LeastFreeBytes = 256 << 20;
+
+    /// <summary>The cluster's id. A recovered cluster has a new one, and other members.</summary>
+    public ulong ClusterId { get; init; }
+
+    /// <summary>The epoch of the cluster's history.</summary>
+    public int Epoch { get; init; } = 1;
+
+    /// <summary>This node's zone, until the log has one; null for a zone of its own.</summary>
+    public string? Zone { get; init; }
+
+    /// <summary>This node's weight, until the log has one.</summary>
+    public int Weight { get; init; } = MemberPlace.UsualWeight;
+
+    /// <summary>How many bytes per second this node transfers when partitions move.</summary>
+    public long MoveRate { get; init; } = 32 << 20;
+
+    /// <summary>Where the leader writes layouts; null where this node never leads.</summary>
+    public IPlacementLog? Log { get; init; }
+
+    /// <summary>Waits until this node has applied all that is committed, and returns whether it has.</summary>
+    public Func<CancellationToken, Task<bool>>? CatchUp { get; init; }
+
+    /// <summary>
+    /// How often replicas are compared, and how long all must have had a tombstone before it is forgotten.
+    /// </summary>
+    public TimeSpan CompareEvery { get; init; } = TimeSpan.FromHours(1);
+
+    /// <summary>How many bytes per second all background comparisons may read together.</summary>
+    public long CompareRate { get; init; } = 16 << 20;
+
+    /// <summary>How far clocks may differ.</summary>
+    public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The memory budget for the large records of running requests.</summary>
+    public MemoryBudget RecordMemory { get; init; } = new NodeBudgets().LeaderlessRecords;
+
+    /// <summary>The budget for requests that wait to be sent to other replicas.</summary>
+    public MemoryBudget QueueMemory { get; init; } = new NodeBudgets().ReplicaQueues;
+
+    /// <summary>Whether the disk is below its reserve.</summary>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
+    /// <summary>Whether a low disk still has space for the repairs that reads wait for.</summary>
+    public Func<bool> HasRoomForRepairs { get; init; } = static () => true;
+
+    /// <summary>Ends the node with an exit code and a message.</summary>
+    public Action<int, string> Stop { get; init; } = FailStop.Now;
+
+    /// <summary>How many bytes the disk has left.</summary>
+    public Func<long> FreeBytes { get; init; } = static () => long.MaxValue;
+
+    /// <summary>The stores that share the disk.</summary>
+    public DiskBudget Budget { get; init; } = new();
+
+    /// <summary>The source of random ids, threads and storage, which a simulation replaces.</summary>
+    public CopyMachine Machine { get; init; } = CopyMachine.Real;
+
+    /// <summary>Builds them from a node's options.</summary>
+    public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) => new(options.Node, data)
+    {
+        ClusterId = options.ClusterId,
+        CompareEvery = options.CompareEvery,
+        CompareRate = options.CompareRate,
+        Zone = options.Zone,
+        Weight = options.Weight,
+        MoveRate = options.MoveRate,
+        MaxClockSkew = options.MaxClockSkew,
+        IsDiskLow = () => space?.Look().IsLow == true,
+        HasRoomForRepairs = () => space?.Look() is not { } room
+            || room.Free > room.Working + Math.Min(room.Reserve / 2, LeastFreeBytes),
+        FreeBytes = () => space?.Look().Free ?? long.MaxValue,
+        Budget = space?.Budget ?? new DiskBudget(),
+    };
+}

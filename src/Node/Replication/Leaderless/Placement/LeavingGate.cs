@@ -1,0 +1,130 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
+/// 0, and must hand off all its rows. A dead one may go if half of each partition's owners remain.
+/// </summary>
+internal sealed class LeavingGate(CopyParts parts, CopyServer server, DiskSurvey disks, Action hurry)
+{
+    /// <summary>How long one request waits.</summary>
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+
+    /// <inheritdoc cref="ICopyDuties.IsLeaving"/>
+    public bool IsLeaving(string node) => parts.Tables.Placed.Count > 0 && parts.Layouts.Settings.Of(node).IsLeaving;
+
+    /// <inheritdoc cref="ICopyDuties.PrepareLeavingAsync"/>
+    public async ValueTask<RemovalWait?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
+    {
+        if (parts.Tables.Placed.Count == 0)
+        {
+            return null;
+        }
+
+        var settings = disks.Update(parts.Layouts.Settings);
+        var others = parts.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
+        if (!isAlive)
+        {
+            return parts.Tables.Placed.Select(table => RefuseLoss(table, node, others)).FirstOrDefault(
+                why => why is not null);
+        }
+
+        if (!others.Exists(member => member.Weight > 0))
+        {
+            return new RemovalWait(
+                $"no other member has a weight, so none can take the partitions of {node}", IsFinal: true);
+        }
+
+        var why = $"{node} does not respond";
+        try
+        {
+            // A member that has just died must not be marked as leaving, because then only an operator could abandon
+            // it.
+            if (await server.AskAsync(node, [CopyRequest.About(CopyQuestion.Disk, 0)], cancellation, PeerChannel.CopyReads)
+                .ConfigureAwait(false) is null)
+            {
+                return new RemovalWait(why, IsFinal: false);
+            }
+
+            why = $"{node} is about to hand its partitions over, so retry";
+            await parts.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
+            hurry();
+            var begun = parts.Time.GetTimestamp();
+            while (parts.Time.GetElapsedTime(begun) <= _timeLimit)
+            {
+                if (await FindRowsAsync(node, cancellation).ConfigureAwait(false) is not { } found)
+                {
+                    return null;
+                }
+
+                why = found;
+                await Task.Delay(_pause, parts.Time, cancellation).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        {
+            // The caller has timed out. The last reason is the most useful one.
+        }
+
+        return new RemovalWait(
+            string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]), IsFinal: false);
+    }
+
+    /// <summary>
+    /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
+    /// </summary>
+    private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
+        parts.Gossip.Members.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
+            ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
+            : settings;
+
+    /// <summary>A dead member hands nothing off, so half of each partition's owners must remain.</summary>
+    private RemovalWait? RefuseLoss(Table table, string node, List<Candidate> others)
+    {
+        var lost = parts.Layouts.Of(table.Created)?.Partitions.Count(
+            layout => new[] { layout.Holders, layout.Next }.Any(
+            set => set.Any(disk => disk.Node == node) && 2 * Mover.Present(set, others).Count < set.Length));
+        return lost is null or 0 ? null : new RemovalWait(
+            $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half of "
+            + $"their "
+            + $"owners: start it, or abandon what only the absent disks have by 'raftctl table compare {table.Name} "
+            + "--accept-loss'",
+            IsFinal: true);
+    }
+
+    private async Task<string?> FindRowsAsync(string node, CancellationToken stop)
+    {
+        var settings = parts.Layouts.Settings;
+        if (settings.Of(node).Weight != 0)
+        {
+            return $"the weight of {node} is not 0 yet, so retry";
+        }
+
+        foreach (var table in parts.Tables.Placed)
+        {
+            var layout = parts.Layouts.Of(table.Created);
+            if (layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) is > 0 and var held)
+            {
+                return $"{node} has weight 0 now, and still holds {held} partitions of {table.Name}: "
+                    + (settings.IsPaused || settings.Holds(layout!, parts.Options.Epoch)
+                        ? "moves are paused, so run 'raftctl placement resume'"
+                        : $"they move while all their owners respond, so retry; see 'raftctl table placement "
+                            + $"{table.Name}'");
+            }
+
+            var requests = Partitions.Of(table).Select(partition => CopyRequest.About(CopyQuestion.Strays, partition))
+                .Prepend(parts.Layouts.Fence(table.Created));
+            var answers = await server.AskAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+            if (answers is null || answers.Skip(1).Any(answer => Strays.GenerationOf(answer) == long.MaxValue))
+            {
+                return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
+                    + $"see 'raftctl table copies {table.Name}'";
+            }
+        }
+
+        return null;
+    }
+}

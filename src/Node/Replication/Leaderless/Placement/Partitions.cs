@@ -1,0 +1,32 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Maps the keys of a table without a leader to partitions. A placed table has many partitions; a table that all voters
+/// store has one.
+/// </summary>
+internal static class Partitions
+{
+    /// <summary>How many partitions a placed table has; 0 for a table that all voters store.</summary>
+    public static int CountOf(Table table) => table.Definition.Leaderless!.Partitions;
+
+    /// <summary>Whether a table is placed: each row is stored on only some of the members.</summary>
+    public static bool ArePlaced(Table table) => CountOf(table) > 0;
+
+    /// <summary>The ids of a table's partitions.</summary>
+    public static IEnumerable<long> Of(Table table) => ArePlaced(table)
+        ? Enumerable.Range(0, CountOf(table)).Select(number => CopyKey.Partition(table.Created, number))
+        : [table.Created];
+
+    /// <summary>The id of a key's partition.</summary>
+    public static long Of(Table table, ReadOnlySpan<byte> key) =>
+        ArePlaced(table) ? CopyKey.Partition(table.Created, CopyKey.NumberOf(key, CountOf(table))) : table.Created;
+
+    /// <summary>A row's storage key: its partition's id, followed by its key.</summary>
+    public static byte[] PlaceOf(Table table, ReadOnlySpan<byte> key) => CopyKey.Of(Of(table, key), key);
+
+    /// <summary>The storage key of the same row key in another partition.</summary>
+    public static byte[] In(long partition, byte[] place) => CopyKey.Of(partition, place.AsSpan(CopyKey.TableLength));
+}

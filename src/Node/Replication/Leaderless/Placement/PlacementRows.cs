@@ -1,0 +1,153 @@
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The part of consensus that partition placement needs.</summary>
+internal interface IPlacementLog
+{
+    /// <summary>Whether this node is the leader.</summary>
+    bool Leads { get; }
+
+    /// <summary>The cluster's state version.</summary>
+    int StateVersion { get; }
+
+    /// <summary>Proposes a transaction on this node.</summary>
+    ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
+}
+
+/// <summary>Implements <see cref="IPlacementLog"/> with a node's consensus.</summary>
+internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
+{
+    /// <inheritdoc/>
+    public bool Leads => consensus.Leadership.Role == Role.Leader;
+
+    /// <inheritdoc/>
+    public int StateVersion => consensus.StateVersion;
+
+    /// <inheritdoc/>
+    public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
+
+    /// <inheritdoc cref="LeaderlessOptions.CatchUp"/>
+    public async Task<bool> CatchUpAsync(CancellationToken cancellation) =>
+        await ReadBarrier.WaitAsync(consensus, cancellation).ConfigureAwait(false) is not null;
+}
+
+/// <summary>
+/// Reads and writes the system table <c>$placement</c>, which has each placed table's layout under its name, and the
+/// settings. Each write is conditional on the revision that was read, so a lagging or deposed leader changes nothing.
+/// </summary>
+internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
+{
+    private const string Binary = "application/octet-stream";
+    private static readonly byte[] _settingsKey = "$members"u8.ToArray();
+
+    /// <summary>Whether this node is the leader.</summary>
+    public bool Leads => log?.Leads == true;
+
+    /// <summary>The cluster's state version.</summary>
+    public int StateVersion => log?.StateVersion ?? 0;
+
+    /// <summary>Rises when any of these rows is written.</summary>
+    public long Version => store.DefinitionsVersion;
+
+    /// <summary>The operation that writes a table's layout.</summary>
+    public static Operation Put(string table, TableLayout layout) =>
+        new Operation.Put(SystemTables.Placement, Encoding.UTF8.GetBytes(table), layout.Encode(), Binary);
+
+    /// <summary>A table's layout as of a revision; null when it has none.</summary>
+    public static TableLayout? Find(IRowReader rows, Table table, long revision) =>
+        rows.Get(SystemTables.Placement, Encoding.UTF8.GetBytes(table.Name), revision) is { } row
+        && row.Revision >= table.Created
+            ? TableLayout.Read(row.Value.Span)
+            : null;
+
+    /// <summary>Reads the settings.</summary>
+    public PlacementSettings ReadSettings()
+    {
+        using var rows = store.Read();
+        return rows.Get(SystemTables.Placement, _settingsKey, rows.Position.Revision) is { } row
+            ? PlacementSettings.Read(row.Value, row.Revision)
+            : PlacementSettings.None;
+    }
+
+    /// <summary>Reads the rows of layouts.</summary>
+    public List<LayoutRow> ReadLayouts()
+    {
+        using var rows = store.Read();
+        var (now, found) = (rows.Position.Revision, new List<LayoutRow>());
+        foreach (var row in rows.Range(SystemTables.Placement, KeyRange.All, now))
+        {
+            if (!row.Key.Span.SequenceEqual(_settingsKey))
+            {
+                // A row that is older than the table of its name belonged to a dropped table.
+                var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? 0;
+                found.Add(new LayoutRow(
+                    row.Key.ToArray(), row.Revision, created <= row.Revision ? created : 0, row.Value.ToArray()));
+            }
+        }
+
+        return found;
+    }
+
+    /// <summary>Replaces a table's layout.</summary>
+    /// <returns>Whether that is committed.</returns>
+    public async Task<bool> WriteAsync(Table table, LayoutRow before, TableLayout layout, CancellationToken stop) =>
+        IsDone(await ProposeAsync(
+            before.Key, before.Revision, Put(table.Name, layout), stop,
+            new TableRequirement(table.Name, table.Revision))
+            .ConfigureAwait(false));
+
+    /// <summary>Removes the layout of a table that is dropped.</summary>
+    public Task RemoveAsync(LayoutRow row, CancellationToken stop) =>
+        ProposeAsync(row.Key, row.Revision, new Operation.Delete(SystemTables.Placement, row.Key), stop);
+
+    /// <summary>Changes the settings, and retries if they were changed concurrently.</summary>
+    /// <returns>The outcome of the proposal; null when nothing had to change.</returns>
+    public async Task<Proposal?> ChangeAsync(Func<PlacementSettings, PlacementSettings> change, CancellationToken stop)
+    {
+        while (true)
+        {
+            var before = ReadSettings();
+            var after = change(before).Encode();
+            if (after.AsSpan().SequenceEqual(before.Encode()))
+            {
+                return null;
+            }
+
+            var put = new Operation.Put(SystemTables.Placement, _settingsKey, after, SystemTables.ContentType);
+            var proposal = await ProposeAsync(_settingsKey, before.Revision, put, stop).ConfigureAwait(false);
+            if (proposal is not Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } })
+            {
+                return proposal;
+            }
+        }
+    }
+
+    /// <summary>Whether a proposal has changed its row.</summary>
+    public static bool IsDone(Proposal proposal) =>
+        proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } };
+
+    private async Task<Proposal> ProposeAsync(
+        byte[] key, long revision, Operation change, CancellationToken stop, params TableRequirement[] required)
+    {
+        var when = revision == 0 ? Precondition.Absent : Precondition.RevisionIn(revision);
+        var transaction = new Transaction(
+            [.. required], [Condition.From(SystemTables.Placement, key, when)!], [change], []);
+        return log is null
+            ? new Proposal.NotLeader()
+            : await log.ProposeAsync(EntryCodec.EncodeTransactionOf(EntryFormats.OfPlacement, transaction), stop)
+                .ConfigureAwait(false);
+    }
+}
+
+/// <summary>The row of a layout.</summary>
+/// <param name="Key">The table's name.</param>
+/// <param name="Revision">The row's revision.</param>
+/// <param name="Table">The revision that created its table; 0 if that was dropped.</param>
+/// <param name="Value">The layout.</param>
+internal sealed record LayoutRow(byte[] Key, long Revision, long Table, byte[] Value);

@@ -1,0 +1,118 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>A member's placement settings, as stored in the log.</summary>
+/// <param name="Disk">The id of its replica; 0 until it has reported one.</param>
+/// <param name="Zone">
+/// Its failure domain: members of a zone may fail together. Null until the member or an operator specifies it.
+/// </param>
+/// <param name="Weight">
+/// Its relative share of the partitions. Null until the member or an operator specifies it.
+/// </param>
+/// <param name="IsLeaving">Whether its weight was set to 0 because it is being removed.</param>
+internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
+{
+    /// <summary>The weight of a member that specifies none.</summary>
+    public const int UsualWeight = 100;
+
+    /// <summary>The greatest weight.</summary>
+    public const int MostWeight = 10_000;
+
+    /// <summary>The oldest state version in which <see cref="IsFull"/> is written.</summary>
+    public const int FirstWithFull = 6;
+
+    /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
+    public bool IsFull { get; init; }
+}
+
+/// <summary>The settings that apply to all placed tables: the row <c>$members</c> of <c>$placement</c>.</summary>
+/// <param name="Members">The members that the leader knows, by name.</param>
+/// <param name="IsPaused">Whether an operator has paused the moves.</param>
+/// <param name="ResumedIn">The epoch in which an operator last resumed them.</param>
+internal sealed record PlacementSettings(
+    ImmutableSortedDictionary<string, MemberPlace> Members, bool IsPaused = false, int ResumedIn = 0)
+{
+    /// <summary>The settings of a cluster that has stored none.</summary>
+    public static PlacementSettings None { get; } =
+        new(ImmutableSortedDictionary.Create<string, MemberPlace>(StringComparer.Ordinal));
+
+    /// <summary>The revision of their row; 0 when there is none.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>A member's settings.</summary>
+    public MemberPlace Of(string node) => Members.GetValueOrDefault(node) ?? new MemberPlace();
+
+    /// <summary>Returns a copy with new settings for a member.</summary>
+    public PlacementSettings With(string node, MemberPlace place) =>
+        this with { Members = Members.SetItem(node, place) };
+
+    /// <summary>
+    /// Returns a copy with the disks that a new layout names, but the leader has not recorded here yet.
+    /// </summary>
+    public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) => layouts
+        .SelectMany(layout => layout.Holders).Distinct()
+        .Where(disk => Of(disk.Node).Disk == 0)
+        .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
+
+    /// <summary>
+    /// Whether a layout is from before a recovery, so that its moves wait until an operator resumes them, once the
+    /// other disks have joined.
+    /// </summary>
+    public bool Holds(TableLayout layout, int epoch) => layout.Epoch < epoch && ResumedIn < epoch;
+
+    /// <summary>A member as the planner sees it.</summary>
+    public Candidate CandidateOf(string node) =>
+        new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlace.UsualWeight);
+
+    /// <summary>Writes them as JSON.</summary>
+    public byte[] Encode() => JsonText.Write(json =>
+    {
+        json.WriteStartObject();
+        json.WriteBoolean("paused", IsPaused);
+        json.WriteNumber("resumedIn", ResumedIn);
+        json.WriteStartObject("members");
+        foreach (var (node, place) in Members)
+        {
+            json.WriteStartObject(node);
+            json.WriteString("disk", place.Disk.ToString("x16", CultureInfo.InvariantCulture));
+            json.WriteString("zone", place.Zone);
+            json.WriteNumber("weight", place.Weight ?? -1);
+            json.WriteBoolean("leaving", place.IsLeaving);
+            if (place.IsFull)
+            {
+                json.WriteBoolean("full", true);
+            }
+
+            json.WriteEndObject();
+        }
+
+        json.WriteEndObject();
+        json.WriteEndObject();
+    });
+
+    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
+    public static PlacementSettings Read(ReadOnlyMemory<byte> value, long revision)
+    {
+        using var json = JsonDocument.Parse(value);
+        var root = json.RootElement;
+        var members = None.Members.AddRange(root.GetProperty("members").EnumerateObject()
+            .Select(member => KeyValuePair.Create(member.Name, ReadMember(member.Value))));
+        return new(members, root.GetProperty("paused").GetBoolean(), root.GetProperty("resumedIn").GetInt32())
+        {
+            Revision = revision,
+        };
+    }
+
+    private static MemberPlace ReadMember(JsonElement json) => new(
+        ulong.Parse(json.GetProperty("disk").GetString()!, NumberStyles.HexNumber, CultureInfo.InvariantCulture),
+        json.GetProperty("zone").GetString(),
+        json.GetProperty("weight").GetInt32() is >= 0 and var weight ? weight : null,
+        json.GetProperty("leaving").GetBoolean())
+    {
+        IsFull = json.TryGetProperty("full", out var full) && full.GetBoolean(),
+    };
+}

@@ -1,0 +1,114 @@
+using System.Collections.Immutable;
+using System.Text;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The layouts of all partitions of a placed table: which disks own each. Nodes exchange only committed ones, and the
+/// highest version wins.
+/// </summary>
+/// <param name="Version">The cluster's epoch in the upper bits, and a count that rises with each change.</param>
+/// <param name="Partitions">The layouts, by the partitions' numbers.</param>
+internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitions)
+{
+    private const byte Format = 1;
+    private const int CountBits = 40;
+
+    /// <summary>Whether a restore has left the table's rows out, and they are not loaded yet.</summary>
+    public bool IsLoading => AwaitedBackup != 0;
+
+    /// <summary>When the backup with those rows was made, in ticks (UTC); 0 when none is awaited.</summary>
+    public long AwaitedBackup { get; init; }
+
+    /// <summary>
+    /// The greatest number of owners that a partition has or is about to have. A <c>with</c> expression does not update
+    /// it.
+    /// </summary>
+    public int MostCopies { get; } = Partitions.Max(layout => Math.Max(layout.Holders.Length, layout.Next.Length));
+
+    /// <summary>The epoch in which it was made.</summary>
+    public int Epoch => (int)(Version >> CountBits);
+
+    /// <summary>The first layout of an epoch.</summary>
+    public static TableLayout First(int epoch, IEnumerable<ImmutableArray<Disk>> holders) =>
+        new(FirstOf(epoch), [.. holders.Select(disks => new Layout(FirstOf(epoch), disks, []))]);
+
+    /// <summary>The version of what <see cref="Encode"/> wrote.</summary>
+    public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
+
+    /// <summary>
+    /// The next version. It is above all versions of earlier epochs, including those that a recovery has lost.
+    /// </summary>
+    public long NextVersion(int epoch) => Math.Max(Version + 1, FirstOf(epoch));
+
+    /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>
+    public byte[] Encode()
+    {
+        var disks = Partitions.SelectMany(layout => layout.All).Distinct().ToList();
+        var numbers = disks.Index().ToDictionary(one => one.Item, one => one.Index);
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        writer.Write(Format);
+        writer.Write(Version);
+        writer.Write7BitEncodedInt64(AwaitedBackup);
+        writer.Write7BitEncodedInt(disks.Count);
+        foreach (var disk in disks)
+        {
+            writer.Write(disk.Node);
+            writer.Write(disk.Id);
+        }
+
+        writer.Write7BitEncodedInt(Partitions.Length);
+        foreach (var layout in Partitions)
+        {
+            writer.Write7BitEncodedInt64(Version - layout.Step);
+            Write(layout.Holders);
+            Write(layout.Next);
+        }
+
+        return bytes.ToArray();
+
+        void Write(ImmutableArray<Disk> set)
+        {
+            writer.Write((byte)set.Length);
+            foreach (var disk in set)
+            {
+                writer.Write7BitEncodedInt(numbers[disk]);
+            }
+        }
+    }
+
+    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
+    /// <exception cref="InvalidDataException">The bytes are not a valid layout.</exception>
+    public static TableLayout Read(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            using var reader = new BinaryReader(new MemoryStream(bytes.ToArray()), Encoding.UTF8);
+            return reader.ReadByte() == Format
+                ? Read(reader)
+                : throw new InvalidDataException("a newer version wrote the layout of a table");
+        }
+        catch (Exception broken) when (broken is IOException or FormatException or ArgumentException)
+        {
+            throw new InvalidDataException("the layout of a table is damaged", broken);
+        }
+    }
+
+    private static long FirstOf(int epoch) => ((long)epoch << CountBits) + 1;
+
+    private static TableLayout Read(BinaryReader reader)
+    {
+        var (version, awaited) = (reader.ReadInt64(), reader.Read7BitEncodedInt64());
+        var disks = Many(reader.Read7BitEncodedInt(), () => new Disk(reader.ReadString(), reader.ReadUInt64()));
+        var partitions = Many(
+            reader.Read7BitEncodedInt(), () => new Layout(version - reader.Read7BitEncodedInt64(), Set(), Set()));
+        return new TableLayout(version, partitions) { AwaitedBackup = awaited };
+
+        ImmutableArray<Disk> Set() =>
+            Many(reader.ReadByte(), () => disks.AsEnumerable().ElementAt(reader.Read7BitEncodedInt()));
+
+        static ImmutableArray<T> Many<T>(int count, Func<T> read) =>
+            [.. Enumerable.Range(0, count).Select(_ => read())];
+    }
+}

@@ -1,0 +1,37 @@
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Changes when the versions of a row expire. The versions keep their stamps, so a write or delete that replaces one of
+/// them also replaces it with its new expiry.
+/// </summary>
+internal static class ExpiryMove
+{
+    /// <summary>Builds the row's new record.</summary>
+    /// <param name="rule">The table's conflict rule.</param>
+    /// <param name="row">The row.</param>
+    /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
+    /// <param name="clock">Assigns timestamps.</param>
+    /// <param name="now">A time at which the row is live.</param>
+    public static byte[] Make(ConflictRule rule, RowVersions row, long ttlMs, CopyClock clock, long now)
+    {
+        if (row.Merged is { } merged)
+        {
+            return CopyRecord.Encode(RowVersions.Of(MergedCopy.Change(MergedCopy.At(merged, now), Move)));
+        }
+
+        var moved = row.Versions.Select(version => Tombstones.IsLive(version, now)
+            ? version with { Content = Move(version.Stamp, CopyValue.Read(version.Content)).Encode() }
+            : version);
+        return rule == ConflictRule.Newest
+            ? CopyRecord.Encode(moved.First())
+            : CopyRecord.Encode(RowVersions.Of(row.Seen, moved));
+
+        CopyValue Move(Stamp stamp, CopyValue content) =>
+            content.Until(
+                ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
+            { Moved = clock.Next(Math.Max(content.Moved, stamp.Time)) };
+    }
+}

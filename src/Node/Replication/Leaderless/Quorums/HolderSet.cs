@@ -1,0 +1,50 @@
+using System.Collections.Immutable;
+using System.Numerics;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The nodes that store the replicas of a partition. Subsets are bit masks, with one bit for each index in
+/// <paramref name="Nodes"/>.
+/// </summary>
+/// <param name="Step">
+/// A version number that rises when the set changes. A response counts only for the step under which it was requested.
+/// </param>
+/// <param name="Nodes">Their names.</param>
+/// <param name="Own">This node's index among them; -1 when it is none of them.</param>
+/// <param name="Current">The mask of those that own the partition now.</param>
+/// <param name="Next">The mask of those that own it after its move; 0 when it is not moving.</param>
+internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int Own, ulong Current, ulong Next = 0)
+{
+    /// <summary>The disk id that each node must respond with; default when any disk counts.</summary>
+    public ImmutableArray<ulong> Disks { get; init; }
+
+    /// <summary>Whether the partition is one of a placed table.</summary>
+    public bool IsPlaced => !Disks.IsDefault;
+
+    /// <summary>How many replicas a row has now.</summary>
+    public int Copies => BitOperations.PopCount(Current);
+
+    /// <summary>The size of a majority of them.</summary>
+    public int Majority => (Copies / 2) + 1;
+
+    /// <summary>The replica set of a table that all voters store.</summary>
+    public static HolderSet Of(CopyHolders members) =>
+        new(members.Configuration, members.Nodes, members.Own, First(members.Nodes.Length));
+
+    /// <summary>The mask of the first <paramref name="count"/> nodes.</summary>
+    public static ulong First(int count) => count == 0 ? 0 : ulong.MaxValue >> (64 - count);
+
+    /// <summary>Whether a response comes from the disk that the layout names.</summary>
+    public bool IsFrom(int copy, in CopyAnswer answer)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DiskByName))
+        {
+            return true;
+        }
+#endif
+        return !IsPlaced || Disks[copy] == answer.Disk;
+    }
+}

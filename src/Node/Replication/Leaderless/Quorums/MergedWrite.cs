@@ -1,0 +1,156 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Computes the new record for a write to a row of a table with <c>"conflicts":"merge"</c>, whose columns merge as
+/// CRDTs. It applies a put, a delete or a list of steps, and checks the row's limits.
+/// </summary>
+/// <param name="write">The write.</param>
+/// <param name="known">The row, merged from this node's replica and those that responded.</param>
+/// <param name="stamp">The write's stamp.</param>
+internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, Stamp stamp)
+{
+    /// <summary>Builds the row's new record, or a rejection.</summary>
+    public Stamped Make()
+    {
+        var (wanted, forms) = (write.Wanted, write.Table.Forms);
+        var row = MergedCopy.At(known.Merged ?? MergedRow.None, write.Clock.Now);
+        if (MayFollowItself(row))
+        {
+            return new Stamped(new RowOutcome.NotRepeated());
+        }
+
+        if (wanted.IsDelete)
+        {
+            // In the format without branches, a concurrent update that survives the delete uses this head (its version
+            // and expiry).
+            var left = row.Remove(stamp, write.Read?.Seen, new CopyValue(0, 1, 0, default).Encode(), wanted.MayBranch);
+            return Keep(left, new RowVersion(stamp, IsDelete: true, default)) with { Others = left.IsThere ? 1 : 0 };
+        }
+
+        if (Refuse(row) is { } refusal)
+        {
+            return new Stamped(refusal);
+        }
+
+        var edit = new MergedEdit(row, stamp, forms) { AssignsSums = AssignsSums };
+        if (wanted.Value is { } value)
+        {
+            edit.Put(value, write.Read);
+        }
+        else if (!row.IsThere)
+        {
+            edit.Begin(wanted.Defaults!.Value);
+        }
+
+        var sums = wanted.Steps?.Select(step => Take(edit, step)).ToList();
+        if (edit.HasOverflowed)
+        {
+            return new Stamped(new RowOutcome.SumTooLong());
+        }
+
+        var before = row.IsThere ? MergedCopy.VersionOf(row) : null;
+        var head = write.HeadAfter(before, stamp);
+        if (before is not null && wanted is { Steps: not null, TtlMs: null, MayBranch: true })
+        {
+            // The patch only inherits the expiry, so a concurrent change of the expiry must still win.
+            head = head with { Moved = MergedCopy.ExpiryStatedAt(row) };
+        }
+
+        var written = edit.End(head.Encode(), wanted.MayBranch);
+        if (written.ItemCount > Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0))
+        {
+            return new Stamped(new RowOutcome.TooManyItems(write.MostItems));
+        }
+
+        var version = MergedCopy.VersionOf(written);
+        return LengthOf(version) > Math.Max(wanted.LongestValue, before is null ? 0 : LengthOf(before))
+            ? new Stamped(new RowOutcome.TooLarge())
+            : Keep(written, version) with { Sums = sums };
+    }
+
+    /// <summary>
+    /// Whether a put sets its sums absolutely instead of adding the difference. That holds for a put with majorities
+    /// and without a context, regardless of concurrent writers. It also holds for one that may be sent twice, because
+    /// its attempts may reach replicas that don't know of each other.
+    /// </summary>
+    private bool AssignsSums => IsUnsurePut || (write.HasMajority && write.Read is null);
+
+    private bool IsUnsurePut => write.Wanted is { Repetition.Kind: RepeatKind.Maybe, Value: not null };
+
+    private static int LengthOf(RowVersion version) => CopyValue.Read(version.Content).Value.Length;
+
+    private static ReadOnlyMemory<byte> Take(MergedEdit edit, RowStep step)
+    {
+        switch (step.Kind)
+        {
+            case StepKind.Add:
+                return edit.Add(step.Column, step.Json.Span);
+            case StepKind.AddElement:
+                edit.AddElement(step.Column, step.Json);
+                break;
+            case StepKind.RemoveElement:
+                edit.RemoveElement(step.Column, step.Json);
+                break;
+            default:
+                edit.Patch(step.Json);
+                break;
+        }
+
+        return default;
+    }
+
+    /// <summary>
+    /// Whether an earlier attempt of this write may have been applied. A context names only the writes that keep a row
+    /// alive, so that of a missing row is empty.
+    /// </summary>
+    private bool MayFollowItself(MergedRow row) => write.MayFollowItself(
+        row.IsThere, hasChanged: row.IsThere ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0);
+
+    private RowOutcome? Refuse(MergedRow row)
+    {
+        var wanted = write.Wanted;
+        var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
+        if (wanted.Repetition is { MayBeRepeat: true } && hasSums
+            && (!AssignsSums || wanted.Steps?.Any(static step => step.Kind == StepKind.Add) == true))
+        {
+            return new RowOutcome.NotRepeated();
+        }
+
+        if (!row.IsThere && wanted is { Steps: not null, Defaults: null })
+        {
+            return new RowOutcome.Absent();
+        }
+
+        // Reject before building the row, which would already use the memory. The input may repeat elements, hence the
+        // factor of two.
+        if (StatesMoreThan(2L * Math.Max(write.MostItems, row.IsThere ? row.ItemCount : 0)))
+        {
+            return new RowOutcome.TooManyItems(write.MostItems);
+        }
+
+        return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
+    }
+
+    private bool StatesMoreThan(long most)
+    {
+        var (wanted, stated) = (write.Wanted, 0L);
+        stated += wanted.Value is { } value && value.Length > most ? SharedLimits.Count(write.Table, value) : 0;
+        foreach (var step in wanted.Steps ?? [])
+        {
+            var isPatch = step.Kind is not (StepKind.Add or StepKind.AddElement or StepKind.RemoveElement);
+            stated += isPatch ? SharedLimits.Count(write.Table, step.Json) : 1;
+        }
+
+        return stated > most;
+    }
+
+    private Stamped Keep(MergedRow row, RowVersion version) =>
+        CopyRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
+        ? new Stamped(null, version, record)
+        : new Stamped(new RowOutcome.TooLarge());
+}

@@ -1,0 +1,74 @@
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The result of the read phase for one row: the record of each replica that responded, and their merge.
+/// </summary>
+internal sealed class QuorumRecords
+{
+    private readonly ReadOnlyMemory<byte>?[] _records;
+    private readonly ulong _answered;
+
+    /// <summary>Merges the records.</summary>
+    /// <param name="quorum">The quorum that was required.</param>
+    /// <param name="generation">The sweep generation from before the first request was sent.</param>
+    /// <param name="records">The records by replica index; null for a replica that has not responded.</param>
+    public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
+    {
+        (Quorum, Generation, _records) = (quorum, generation, records);
+        var answered = 0ul;
+        for (var copy = 0; copy < records.Length; copy++)
+        {
+            answered |= records[copy] is null ? 0 : 1ul << copy;
+            Merged = CopyRecord.Merge(Merged, records[copy] ?? default);
+        }
+
+        (Answered, _answered) = (quorum.Count(answered), answered);
+    }
+
+    /// <summary>The quorum that was required.</summary>
+    public Quorum Quorum { get; }
+
+    /// <summary>The sweep generation in which the records were read.</summary>
+    public long Generation { get; }
+
+    /// <summary>How many of the responding replicas count toward the quorum.</summary>
+    public int Answered { get; }
+
+    /// <summary>The merge of all records; empty when no replica has the row.</summary>
+    public ReadOnlyMemory<byte> Merged { get; private set; }
+
+    /// <summary>Whether a stand-in has the row.</summary>
+    public bool HasStrays { get; private set; }
+
+    /// <summary>Whether a replica knows a later attempt of the write that read them.</summary>
+    public bool IsSuperseded { get; init; }
+
+    /// <summary>Whether enough replicas have responded for the request to continue.</summary>
+    public bool IsEnough => Answered >= Quorum.Needed || HasStrays
+        || (Quorum.IsSloppy && (_answered & Quorum.All.Current) != 0);
+
+    /// <summary>Whether all responding replicas have <see cref="Merged"/>.</summary>
+    public bool AreEqual
+    {
+        get
+        {
+            for (var copy = 0; copy < _records.Length; copy++)
+            {
+                if (_records[copy] is not null && !HasAll(copy))
+                {
+                    return false;
+                }
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>Adds the record of a stand-in.</summary>
+    public void AddStray(ReadOnlyMemory<byte> record) => (Merged, HasStrays) = (CopyRecord.Merge(Merged, record), true);
+
+    /// <summary>Whether a replica is known to have <see cref="Merged"/>.</summary>
+    public bool HasAll(int copy) => _records[copy] is { } record && record.Span.SequenceEqual(Merged.Span);
+}

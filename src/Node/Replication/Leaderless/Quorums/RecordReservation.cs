@@ -1,0 +1,124 @@
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Reserves memory for the large records that one request works on. A small request may name a row of many MiB, so the
+/// budget for bodies does not limit this. A node that lacks the row learns its length from the first response. If no
+/// more memory is available then, the request releases what it has, queues for a larger reservation, and reads again.
+/// </summary>
+/// <param name="pool">The budget.</param>
+/// <param name="rule">The table's conflict rule.</param>
+/// <param name="length">The length of the records, as far as this node knows.</param>
+internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, long length) : IDisposable
+{
+    /// <summary>Records up to this length need no reservation: the request itself uses about as much.</summary>
+    public const int Short = 32 << 10;
+
+    /// <summary>A request holds three records: this node's, another replica's, and their merge.</summary>
+    private const int Held = 3;
+
+    /// <summary>
+    /// A decoded merged record has several objects for each element, so it uses this many times its length.
+    /// </summary>
+    private const int MergedWeight = 8;
+
+    /// <summary>
+    /// The memory that a write needs for one element or member, when concurrent writes have left the row with several
+    /// branches.
+    /// </summary>
+    private const int PerItem = 2 << 10;
+
+    private readonly Lock _gate = new();
+    private Reservation? _memory;
+    private long _wanted = length;
+    private long _covered;
+    private bool _isTaken;
+
+    /// <summary>Whether it has met a record for which it had no memory.</summary>
+    public bool IsTooSmall
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _wanted > _covered;
+            }
+        }
+    }
+
+    /// <summary>
+    /// The maximum number of elements and members that a write may give a merged row, so that one request fits the
+    /// budget.
+    /// </summary>
+    public static int MostItems(MemoryBudget pool) => (int)(pool.Maximum / PerItem);
+
+    /// <summary>
+    /// Waits for memory for the largest record seen so far. It holds none meanwhile, or two requests could deadlock.
+    /// </summary>
+    /// <returns>False if the wait was cancelled.</returns>
+    public async ValueTask<bool> TakeAsync(CancellationToken cancellation)
+    {
+        Dispose();
+        var wanted = Volatile.Read(ref _wanted);
+        Reservation? memory;
+        try
+        {
+            memory = wanted <= Short
+                ? null
+                : await pool.ReserveAsync(CostOf(wanted), owner: null, cancellation).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+
+        lock (_gate)
+        {
+            _memory = memory;
+            _covered = wanted;
+            _isTaken = true;
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Whether the request may keep a record of this length. The reservation grows for it, unless that would overtake a
+    /// waiting request.
+    /// </summary>
+    public bool TryCover(long found)
+    {
+        lock (_gate)
+        {
+            // It covers several records, so replicas that differ a little need no more.
+            if (found <= Math.Max(Short, 2 * _covered))
+            {
+                return true;
+            }
+
+            _wanted = Math.Max(_wanted, found);
+            if (!_isTaken || pool.HasWaiters || !(_memory ??= pool.Open()).TryResize(CostOf(found), Admission.OrAlone))
+            {
+                return false;
+            }
+
+            _covered = found;
+            return true;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _memory?.Dispose();
+            _covered = 0;
+            _isTaken = false;
+        }
+    }
+
+    private long CostOf(long bytes) =>
+        Math.Min(Held * bytes * (rule == ConflictRule.Merge ? MergedWeight : 1), pool.Maximum);
+}

@@ -1,0 +1,130 @@
+using System.Globalization;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>Whether a write had earlier attempts.</summary>
+internal enum RepeatKind
+{
+    /// <summary>There was none.</summary>
+    First,
+
+    /// <summary>
+    /// The client can't tell, and marks every attempt this way. A browser may retry a request by itself.
+    /// </summary>
+    Maybe,
+
+    /// <summary>One may have been applied.</summary>
+    Repeat,
+}
+
+/// <summary>
+/// What is known about the earlier attempts of a write, from the client's <c>Idempotency-Repeat</c> header and from the
+/// replicas. Tables without a leader store no idempotency keys, so only this prevents a retry from replacing a write
+/// that followed the first attempt.
+/// </summary>
+/// <param name="Kind">Whether there were any.</param>
+internal sealed record Repetition(RepeatKind Kind)
+{
+    private const long MaxAgeMs = 365L * 24 * 3600 * 1000;
+
+    /// <summary>How many milliseconds ago the first attempt started; null if not specified.</summary>
+    public long? AgeMs { get; init; }
+
+    /// <summary>The row's revision before the first attempt; 0 for none; null if not specified.</summary>
+    public long? Revision { get; init; }
+
+    /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
+    public bool HasOneKey { get; init; }
+
+    /// <summary>The <see cref="CopyRecord.StateOf"/> of the row at each replica that an earlier attempt read.</summary>
+    public IReadOnlyList<long> StatesBefore { get; init; } = [];
+
+    /// <summary>Whether those replicas are a majority.</summary>
+    public bool IsBeforeExact { get; init; }
+
+    /// <summary>Whether an earlier attempt may have been applied.</summary>
+    public bool MayBeRepeat => Kind != RepeatKind.First;
+
+    /// <summary>
+    /// Parses <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
+    /// Other words count as <c>true</c>, as they do on nodes before 0.4.0.
+    /// </summary>
+    public static Repetition Parse(string text)
+    {
+        var parts = text.Split(';', StringSplitOptions.TrimEntries);
+        var kind = parts[0].ToUpperInvariant() switch
+        {
+            "FALSE" => RepeatKind.First,
+            "MAYBE" => RepeatKind.Maybe,
+            _ => RepeatKind.Repeat,
+        };
+        return kind == RepeatKind.First
+            ? new Repetition(kind)
+            : new Repetition(kind)
+            {
+                AgeMs = NumberOf(parts, "age="),
+                Revision = NumberOf(parts, "revision="),
+                HasOneKey = parts.Contains("same-key", StringComparer.OrdinalIgnoreCase),
+            };
+    }
+
+    /// <summary>When the first attempt started, in microseconds since 1970; null if not specified.</summary>
+    public long? FirstAt(long now) => AgeMs is { } age ? now - (1000 * Math.Min(age, MaxAgeMs)) : null;
+
+    /// <summary>Whether a row may have been written or deleted since the first attempt started.</summary>
+    /// <param name="row">The row.</param>
+    /// <param name="record">Its record.</param>
+    /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
+    /// <param name="floor">The latest time of a forgotten tombstone.</param>
+    public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, CopyClock clock, long floor)
+    {
+        var now = clock.Now;
+        var latest = Tombstones.Latest(row.Seen);
+        if (Revision is { } revision)
+        {
+            return latest > revision;
+        }
+
+        // The age excludes the retry's time in transit, so it decides only what the replicas' states can't.
+        if (StatesBefore.Count > 0)
+        {
+            var isUnchanged = StatesBefore.Contains(CopyRecord.StateOf(record));
+            if (!isUnchanged || latest > 0)
+            {
+                return !isUnchanged;
+            }
+        }
+
+        return FirstAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);
+    }
+
+    /// <summary>
+    /// Whether a row of a table with <c>newest</c> is known to have been written since the first attempt. This write
+    /// then counts as replaced by that one, whether or not an earlier attempt was applied.
+    /// </summary>
+    public bool IsOvertaken(RowVersions row, long now)
+    {
+        var latest = Tombstones.Latest(row.Seen);
+
+        // A single replica may have lacked an earlier write when it was read.
+        return StatesBefore.Count > 0 && latest > StatesBefore.Max() && (IsBeforeExact || latest >= FirstAt(now));
+    }
+
+    /// <summary>Reads a parameter. A malformed number becomes the value that lets the fewest retries through.</summary>
+    private static long? NumberOf(string[] parts, string name)
+    {
+        if (Array.Find(parts, part => part.StartsWith(name, StringComparison.OrdinalIgnoreCase)) is not { } found)
+        {
+            return null;
+        }
+
+        if (long.TryParse(found.AsSpan(name.Length), NumberStyles.None, CultureInfo.InvariantCulture, out var number))
+        {
+            return number;
+        }
+
+        return name == "age=" ? MaxAgeMs : 0;
+    }
+}

@@ -1,0 +1,74 @@
+using System.Numerics;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The quorum options of a request to a table without a leader. Null means the table's default.</summary>
+/// <param name="W">How many replicas must store a write.</param>
+/// <param name="R">How many replicas must respond to a read.</param>
+/// <param name="Sloppy">
+/// Whether fewer are enough when the others are unreachable. At least one is always needed.
+/// </param>
+/// <param name="N">How many replicas the client expects the table to have.</param>
+internal readonly record struct RowOptions(int? W = null, int? R = null, bool? Sloppy = null, int? N = null)
+{
+    /// <summary>The value that means all replicas, however many there are.</summary>
+    public const int All = LeaderlessSettings.All;
+
+    /// <summary>The value that means more than half of them.</summary>
+    public const int Majority = -2;
+
+    /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
+    public WriteAttempt? Attempt { get; init; }
+
+    /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
+    public RowOutcome? Check(int copies)
+    {
+        if (N is not (null or All) && N != copies)
+        {
+            return new RowOutcome.OtherCopies(copies);
+        }
+
+        return W > copies || R > copies ? new RowOutcome.BeyondCopies(W > copies ? "w" : "r", copies) : null;
+    }
+
+    /// <summary>Returns a copy with the table's defaults filled in.</summary>
+    public RowOptions In(Table table)
+    {
+        var settings = table.Definition.Leaderless!;
+        return this with
+        {
+            W = W ?? settings.W,
+            R = R ?? settings.R,
+            Sloppy = Sloppy ?? settings.Sloppy,
+            N = Partitions.ArePlaced(table) ? settings.N : null,
+        };
+    }
+
+    /// <summary>
+    /// Computes the quorum within a replica set. In a cluster that has shrunk below a table's number, that means all
+    /// replicas.
+    /// </summary>
+    public Quorum QuorumOf(HolderSet all, bool isWrite)
+    {
+        var asked = isWrite ? W : R;
+        var next = all.Next == 0 ? 0 : Among(asked, BitOperations.PopCount(all.Next));
+#if CHAOS
+        next = !isWrite && StateMachine.Mutant.Is(StateMachine.PlacementMutants.ReadOldOnly) ? 0 : next;
+#endif
+        return new Quorum(all, Among(asked, Math.Max(1, all.Copies)), next, Sloppy == true);
+    }
+
+    /// <summary>
+    /// Resolves w or r to a count. After n was lowered, a partition has more than n owners until it has moved. A number
+    /// that is all or most of n then means all or most of those, or reads and writes might not overlap.
+    /// </summary>
+    private int Among(int? asked, int copies) => asked switch
+    {
+        null or Majority => (copies / 2) + 1,
+        All => copies,
+        > 1 when copies > N && asked == N => copies,
+        { } count when copies > N && count > N / 2 => Math.Max(count, (copies / 2) + 1),
+        { } count => Math.Min(count, copies),
+    };
+}

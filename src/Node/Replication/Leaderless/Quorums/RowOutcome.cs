@@ -1,0 +1,145 @@
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>How many replicas have stored a write.</summary>
+/// <param name="Having">How many have stored it.</param>
+/// <param name="Of">How many there are.</param>
+internal readonly record struct CopyCount(int Having, int Of)
+{
+    /// <summary>How many of those that have stored it are stand-ins.</summary>
+    public int StandIns { get; init; }
+}
+
+/// <summary>
+/// The result of a request for one row of a table without a leader. The API layer turns each case into a response.
+/// </summary>
+internal abstract record RowOutcome
+{
+    private RowOutcome()
+    {
+    }
+
+    /// <summary>The row exists.</summary>
+    /// <param name="Row">The row, or the newest of its versions.</param>
+    /// <param name="Versions">All versions, the newest first.</param>
+    /// <param name="Context">The token that a write sends back to replace them.</param>
+    public sealed record Found(ShownRow Row, IReadOnlyList<ShownRow> Versions, string Context) : RowOutcome;
+
+    /// <summary>Other requests held the memory for large records for too long. Nothing was done.</summary>
+    public sealed record Busy : RowOutcome;
+
+    /// <summary>There is no such row.</summary>
+    /// <param name="Context">
+    /// For a merged table, the token that a put sends back to say that it found no row; otherwise null.
+    /// </param>
+    public sealed record Absent(string? Context = null) : RowOutcome
+    {
+        /// <summary>The time of the delete or the expired write that the replicas remember; 0 for none.</summary>
+        public long Revision { get; init; }
+    }
+
+    /// <summary>No responding replica has a readable record of the row. Nothing was done.</summary>
+    public sealed record Unreadable : RowOutcome;
+
+    /// <summary>The row is written.</summary>
+    /// <param name="Row">The row after the write.</param>
+    /// <param name="Copies">How many replicas have stored it.</param>
+    /// <param name="IsEnough">Whether that is the full quorum.</param>
+    /// <param name="Context">The context that replaces it; null when other versions are open, or the table keeps none.</param>
+    public sealed record Written(ShownRow Row, CopyCount Copies, bool IsEnough, string? Context) : RowOutcome
+    {
+        /// <inheritdoc cref="Stamped.Sums"/>
+        public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
+
+        /// <summary>Whether only its expiry was changed.</summary>
+        public bool IsMove { get; init; }
+    }
+
+    /// <summary>The row is removed.</summary>
+    /// <param name="Time">The time of the delete, which is the response's revision.</param>
+    /// <param name="Copies">How many replicas have stored it.</param>
+    /// <param name="IsEnough">Whether that is the full quorum.</param>
+    /// <param name="Left">How many versions remain, because the writer's context does not cover them.</param>
+    public sealed record Removed(long Time, CopyCount Copies, bool IsEnough, int Left = 0) : RowOutcome;
+
+    /// <summary>Too few replicas are reachable. Nothing was done.</summary>
+    /// <param name="Answered">How many responded.</param>
+    /// <param name="Needed">How many are needed.</param>
+    /// <param name="Of">How many there are.</param>
+    public sealed record TooFewCopies(int Answered, int Needed, int Of) : RowOutcome;
+
+    /// <summary>The write is on too few disks so far. It may reach the others later, or never.</summary>
+    /// <param name="Having">How many have stored it.</param>
+    /// <param name="Needed">How many are needed.</param>
+    /// <param name="Of">How many there are.</param>
+    public sealed record Unconfirmed(int Having, int Needed, int Of) : RowOutcome;
+
+    /// <summary>The row has several versions, and the write does not say which it replaces. Nothing was done.</summary>
+    /// <param name="Open">How many versions it has.</param>
+    public sealed record ConflictOpen(int Open) : RowOutcome;
+
+    /// <summary>The row has the maximum number of versions. Nothing was done.</summary>
+    /// <param name="Most">That maximum.</param>
+    public sealed record TooManyVersions(int Most) : RowOutcome;
+
+    /// <summary>The context does not belong to this row. Nothing was done.</summary>
+    public sealed record WrongContext : RowOutcome;
+
+    /// <summary>The context no longer suffices to tell what the put changes. Nothing was done.</summary>
+    public sealed record StaleContext : RowOutcome;
+
+    /// <summary>The reachable replicas lack writes that the context covers. Nothing was done.</summary>
+    public sealed record BehindContext : RowOutcome;
+
+    /// <summary>
+    /// An earlier attempt may have been applied, and a second one would count twice or undo later writes. This one
+    /// did nothing.
+    /// </summary>
+    /// <param name="IsOvertaken">
+    /// Whether another write since the first attempt is known to have replaced the row.
+    /// </param>
+    public sealed record NotRepeated(bool IsOvertaken = false) : RowOutcome;
+
+    /// <summary>The client has sent a later attempt of this write. This one did nothing.</summary>
+    public sealed record Superseded : RowOutcome;
+
+    /// <summary>This node has yet to set aside its rows from before an accepted loss. Nothing was done.</summary>
+    public sealed record GivenUp : RowOutcome;
+
+    /// <summary>The request needs more replicas than there are. Nothing was done.</summary>
+    /// <param name="Term">The option that is too high.</param>
+    /// <param name="Of">How many there are.</param>
+    public sealed record BeyondCopies(string Term, int Of) : RowOutcome;
+
+    /// <summary>The request expects another number of replicas than there are. Nothing was done.</summary>
+    /// <param name="Of">How many there are.</param>
+    public sealed record OtherCopies(int Of) : RowOutcome;
+
+    /// <summary>A sum would have too many digits. Nothing was done.</summary>
+    public sealed record SumTooLong : RowOutcome;
+
+    /// <summary>The row's record would exceed its limits. Nothing was done.</summary>
+    public sealed record TooLarge : RowOutcome;
+
+    /// <summary>
+    /// A merged row would have more elements and members than the node's memory allows. Nothing was done.
+    /// </summary>
+    public sealed record TooManyItems(int Most) : RowOutcome;
+
+    /// <summary>The table is dropped, though this node may have yet to apply that. Nothing was done.</summary>
+    public sealed record TableDropped : RowOutcome;
+
+    /// <summary>This node has yet to adopt its folder from before a recovery. Nothing was done.</summary>
+    public sealed record FormerHistory : RowOutcome;
+
+    /// <summary>
+    /// The row has the maximum number of origins (writer ids), and this node would add one. Nothing was done.
+    /// </summary>
+    /// <param name="Max">That maximum.</param>
+    public sealed record TooManyWriters(int Max) : RowOutcome;
+
+    /// <summary>A restore has left the table's rows out, and they are not loaded yet. Nothing was done.</summary>
+    public sealed record NotLoaded : RowOutcome;
+
+    /// <summary>This node's disk is below its reserve. Nothing was done.</summary>
+    public sealed record DiskLow : RowOutcome;
+}

@@ -1,0 +1,72 @@
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// A row of a table without a leader, or one of its versions, decoded into the form that clients see.
+/// </summary>
+/// <param name="Revision">The time of its last write, in microseconds since 1970: it rises with each write of the row.</param>
+/// <param name="Created">The time of the write that created the row.</param>
+/// <param name="Version">How often it was written since, as far as its last writer knew.</param>
+/// <param name="Value">The row as JSON.</param>
+/// <param name="Expires">When it expires, in microseconds since 1970; null for never.</param>
+/// <param name="Origin">The id of the replica that stamped it.</param>
+internal sealed record ShownRow(long Revision, long Created, long Version, ReadOnlyMemory<byte> Value, long? Expires, ulong Origin)
+{
+    /// <summary>The milliseconds that were left when it was read, rounded up; null if it never expires.</summary>
+    public long? TtlMs { get; private init; }
+
+    /// <summary>How many other versions are open, if it is the one that reads return.</summary>
+    public int Conflicts { get; init; }
+
+    /// <summary>Decodes a version that is no delete.</summary>
+    public static ShownRow Of(RowVersion version)
+    {
+        var value = CopyValue.Read(version.Content);
+        var (time, origin, _) = version.Stamp;
+        return new ShownRow(
+            time, value.Created == 0 ? time : value.Created, value.Writes, value.Value, value.ExpiryOf(time), origin);
+    }
+
+    /// <summary>
+    /// The versions that are live at a time. Versions with equal values count as one: the newest, with the latest
+    /// expiry among them.
+    /// </summary>
+    public static List<ShownRow> Live(RowVersions row, long now)
+    {
+        if (row.Merged is { } merged)
+        {
+            return MergedCopy.At(merged, now) is { IsThere: true } left ? [Of(MergedCopy.VersionOf(left)).At(now)] : [];
+        }
+
+        var live = new List<ShownRow>(row.Versions.Length);
+        foreach (var version in row.Versions)
+        {
+            if (!Tombstones.IsLive(version, now))
+            {
+                continue;
+            }
+
+            var shown = Of(version);
+            var same = live.FindIndex(other => other.Value.Span.SequenceEqual(shown.Value.Span));
+            if (same < 0)
+            {
+                live.Add(shown.At(now));
+            }
+            else if ((shown.Expires ?? long.MaxValue) > live[same].Expires)
+            {
+                live[same] = (live[same] with { Expires = shown.Expires, TtlMs = null }).At(now);
+            }
+        }
+
+        if (live.Count > 1)
+        {
+            live[0] = live[0] with { Conflicts = live.Count - 1 };
+        }
+
+        return live;
+    }
+
+    private ShownRow At(long now) => Expires is { } expires ? this with { TtlMs = (expires - now + 999) / 1000 } : this;
+}

@@ -1,0 +1,79 @@
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>What a step does to a merged row.</summary>
+internal enum StepKind
+{
+    /// <summary>Merges JSON into the row.</summary>
+    Patch,
+
+    /// <summary>Adds to a sum.</summary>
+    Add,
+
+    /// <summary>Adds an element to a set.</summary>
+    AddElement,
+
+    /// <summary>Removes an element from a set.</summary>
+    RemoveElement,
+}
+
+/// <summary>A change of a part of a merged row.</summary>
+/// <param name="Kind">What it does.</param>
+/// <param name="Column">To which column; empty for a patch.</param>
+/// <param name="Json">The patch, the amount or the element.</param>
+internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMemory<byte> Json);
+
+/// <summary>
+/// A client's write to a row of a table without a leader: a put, a list of steps, or with neither, a delete.
+/// </summary>
+internal sealed record WantedWrite
+{
+    private const long PerItem = 24;
+
+    /// <summary>The complete new row, in its stored form.</summary>
+    public ReadOnlyMemory<byte>? Value { get; init; }
+
+    /// <summary>The changes of a merged row, which are applied atomically.</summary>
+    public IReadOnlyList<RowStep>? Steps { get; init; }
+
+    /// <summary>
+    /// The default row that <see cref="Steps"/> start from if the row is missing; null if it must exist.
+    /// </summary>
+    public ReadOnlyMemory<byte>? Defaults { get; init; }
+
+    /// <summary>The maximum length of the row after <see cref="Steps"/>.</summary>
+    public int LongestValue { get; init; } = int.MaxValue;
+
+    /// <summary>
+    /// The row's TTL; 0 for no expiry. With null, steps keep the current expiry, and other writes use the table's
+    /// default.
+    /// </summary>
+    public long? TtlMs { get; init; }
+
+    /// <summary>The token for the versions that the client has read; null if not specified.</summary>
+    public string? Context { get; init; }
+
+    /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
+    public Repetition? Repetition { get; init; }
+
+    /// <summary>Cancelled when the client has abandoned this attempt, and may have retried elsewhere.</summary>
+    public CancellationToken Abandoned { get; init; }
+
+    /// <summary>The timestamp at which it reached this node, if it has waited for a permit since.</summary>
+    public long? ArrivedAt { get; init; }
+
+    /// <summary>The bytes of its value or steps.</summary>
+    public long Length => Value?.Length ?? Steps?.Sum(static step => (long)step.Json.Length) ?? 0;
+
+    /// <summary>Whether all members know merged rows with branches.</summary>
+    public bool MayBranch { get; init; }
+
+    /// <summary>Whether it removes the row.</summary>
+    public bool IsDelete => Value is null && Steps is null;
+
+    /// <summary>
+    /// Approximately how many bytes it may add to a merged record, which stores a stamp with each element.
+    /// </summary>
+    public long MergedLength => LengthOf(Value ?? default) + (Steps?.Sum(static step => LengthOf(step.Json)) ?? 0);
+
+    private static long LengthOf(ReadOnlyMemory<byte> json) => json.Length + (PerItem * json.Span.Count((byte)','));
+}

@@ -1,0 +1,42 @@
+using System.IO.Hashing;
+using System.Text;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Identifies one attempt of a write that its client may retry, so that replicas can order the attempts. See
+/// <see cref="AttemptLog"/>.
+/// </summary>
+/// <param name="Write">The id that all attempts of the write share.</param>
+/// <param name="AgeMs">How long after the first attempt this one was sent; 0 for the first.</param>
+internal readonly record struct WriteAttempt(ulong Write, long AgeMs)
+{
+    private const int Length = sizeof(ulong) + sizeof(long);
+
+    /// <summary>Identifies a request's attempt; null if it can't be ordered among the others.</summary>
+    public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, Repetition? repetition)
+    {
+        if (idempotencyKey is null || repetition is { MayBeRepeat: true, AgeMs: null })
+        {
+            return null;
+        }
+
+        var row = (long)XxHash3.HashToUInt64(key, table);
+        var write = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(idempotencyKey), row);
+        return new WriteAttempt(write, repetition?.AgeMs is { } age ? Math.Max(age, 1) : 0);
+    }
+
+    /// <summary>Reads what <see cref="Encode"/> wrote; null for other bytes.</summary>
+    public static WriteAttempt? Read(ReadOnlySpan<byte> bytes) => bytes.Length < Length
+        ? null
+        : new WriteAttempt(BitConverter.ToUInt64(bytes), BitConverter.ToInt64(bytes[sizeof(ulong)..]));
+
+    /// <summary>Writes it: <c>write:u64, age:i64</c>.</summary>
+    public byte[] Encode()
+    {
+        var bytes = new byte[Length];
+        _ = BitConverter.TryWriteBytes(bytes, Write);
+        _ = BitConverter.TryWriteBytes(bytes.AsSpan(sizeof(ulong)), AgeMs);
+        return bytes;
+    }
+}

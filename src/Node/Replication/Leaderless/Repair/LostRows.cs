@@ -1,0 +1,124 @@
+using System.Text.Json;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Saves rows that the cluster has lost or must not receive to a file, as lines that <c>raftctl import</c> reads. The
+/// node reports each such file until an operator removes it.
+/// </summary>
+internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider time, ILogger logger)
+{
+    private const string Prefix = LocalCopy.FolderName + ".lost-";
+
+    /// <summary>The names of the files.</summary>
+    public string[] Files => Directory.Exists(options.Data)
+        ? [.. new DirectoryInfo(options.Data).GetFiles($"{Prefix}*").Select(file => file.Name)
+            .Order(StringComparer.Ordinal)]
+        : [];
+
+    /// <summary>Writes the live rows to a new file, and logs that. If there are none, no file is left.</summary>
+    /// <param name="copy">The replica.</param>
+    /// <param name="table">The table's id: the revision that created it.</param>
+    /// <param name="ranges">The key ranges to save.</param>
+    /// <param name="reason">Why they are saved.</param>
+    /// <param name="since">Rows that were last written before this time are left out.</param>
+    /// <exception cref="IOException">The disk is low, or has failed.</exception>
+    public void Save(LocalCopy copy, long table, IEnumerable<PlaceRange> ranges, string reason, long since = 0)
+    {
+        var now = time.GetUtcNow().ToUnixTimeMilliseconds();
+        var path = Path.Combine(options.Data, $"{Prefix}{table}-{now}.json");
+        try
+        {
+            var rows = Read(copy, ranges, 1000 * now).Where(found => found.Row.Revision >= since);
+            if (Write(rows, path) is > 0 and var count)
+            {
+                LogSaved(logger, reason, count, path);
+            }
+        }
+        catch (IOException)
+        {
+            File.Delete(path);
+            throw;
+        }
+    }
+
+    private long Write(IEnumerable<(byte[] Key, ShownRow Row)> rows, string path)
+    {
+        var count = 0L;
+        using (var file = new FileStream(path, FileMode.Create, FileAccess.Write))
+        using (var json = new Utf8JsonWriter(file))
+        {
+            foreach (var (key, row) in rows)
+            {
+                if (options.IsDiskLow())
+                {
+                    throw new IOException("the disk is low");
+                }
+
+                Write(json, key, row);
+                file.WriteByte((byte)'\n');
+                count++;
+            }
+
+            file.Flush();
+            FileSync.Sync(file.SafeFileHandle, path);
+        }
+
+        if (count == 0)
+        {
+            File.Delete(path);
+        }
+
+        DurableFile.SyncFolder(Path.GetDirectoryName(path)!);
+        return count;
+    }
+
+    /// <summary>Whether a folder has any record of a table.</summary>
+    public static bool HasRecords(LocalCopy copy, long table) =>
+        RangesOf(table).SelectMany(range => CopyPage.ReadAll(copy, range)).Any(page => page.Rows.Count > 0);
+
+    private static void Write(Utf8JsonWriter json, byte[] key, ShownRow row)
+    {
+        json.WriteStartObject();
+        json.WriteString("key", key);
+        json.WritePropertyName("value");
+        json.WriteRawValue(row.Value.Span, skipInputValidation: true);
+        json.WriteNumber("revision", row.Revision);
+        if (row.TtlMs is { } left)
+        {
+            json.WriteNumber("ttlMs", left);
+        }
+
+        json.WriteEndObject();
+        json.Flush();
+        json.Reset();
+    }
+
+    /// <summary>All key ranges that a table may use. Its definition is lost, so it may be placed or not.</summary>
+    public static IEnumerable<PlaceRange> RangesOf(long table)
+    {
+        yield return PlaceRange.Of(table);
+        if (table < CopyKey.PlacedBefore)
+        {
+            yield return new PlaceRange(
+                CopyKey.Of(CopyKey.Partition(table, 0), []), CopyKey.Of(CopyKey.Partition(table + 1, 0), []));
+        }
+    }
+
+    private static IEnumerable<(byte[] Key, ShownRow Row)> Read(
+        LocalCopy copy, IEnumerable<PlaceRange> ranges, long now) =>
+        from range in ranges
+        from page in CopyPage.ReadAll(copy, range)
+        from kept in page.Rows
+        let versions = CopyRecord.TryRead(kept.Record)
+        where versions is not null
+        from row in ShownRow.Live(versions!, now)
+        select (kept.Place[CopyKey.TableLength..], row);
+
+    [LoggerMessage(1922, LogLevel.Warning,
+        "{Reason}. This node's {Rows} rows are saved in {Path}, which 'raftctl import' reads")]
+    private static partial void LogSaved(ILogger logger, string reason, long rows, string path);
+}

@@ -1,0 +1,161 @@
+using System.Runtime.InteropServices;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>What a replica knows of the earlier attempts of a write.</summary>
+internal enum AttemptTrace : byte
+{
+    /// <summary>It may have forgotten them.</summary>
+    Unknown = 0,
+
+    /// <summary>None has read the row here since the time of the first attempt.</summary>
+    None = 1,
+
+    /// <summary>One has read the row here.</summary>
+    Read = 2,
+}
+
+/// <summary>
+/// Makes it safe to retry a write to a table without a leader, by remembering the recent attempts that this replica has
+/// seen. An attempt reads the row from a quorum before it writes, and a retry first announces itself to a quorum.
+/// Because majorities overlap, an attempt that arrives after its retry is rejected, and a retry learns whether an
+/// earlier attempt may have written. Thread-safe.
+/// </summary>
+internal sealed class AttemptLog(TimeProvider time)
+{
+    /// <summary>Two generations of this size take about 2 MiB.</summary>
+    private const int MaxReads = 32_768;
+    private const int MaxRepeats = 4096;
+
+    private readonly Lock _gate = new();
+    private readonly OrderedDictionary<ulong, long> _repeats = [];
+    private Dictionary<ulong, long> _reads = [];
+    private Dictionary<ulong, long> _olderReads = [];
+    private long _readsSince = time.GetTimestamp();
+
+    /// <summary>Since this timestamp, all reads are recorded, and the replicas and quorums have not changed.</summary>
+    private long _horizon = time.GetTimestamp();
+    private bool _hasUnsavedRepeats;
+
+    /// <summary>Records that an attempt reads a row.</summary>
+    /// <returns>False if a later attempt was announced, so that this one must not continue.</returns>
+    public bool TryRead(WriteAttempt attempt, ReadOnlySpan<byte> record)
+    {
+        var state = CopyRecord.StateOf(record);
+        lock (_gate)
+        {
+            if (IsSuperseded(attempt))
+            {
+                return false;
+            }
+
+            if (_reads.Count == MaxReads)
+            {
+                BeginGeneration();
+            }
+
+            _ = _reads.TryAdd(attempt.Write, _olderReads.GetValueOrDefault(attempt.Write, state));
+            return true;
+        }
+    }
+
+    /// <summary>Whether a later attempt of the same write was announced.</summary>
+    public bool IsSuperseded(WriteAttempt attempt)
+    {
+        lock (_gate)
+        {
+            return _repeats.TryGetValue(attempt.Write, out var newest) && newest > attempt.AgeMs;
+        }
+    }
+
+    /// <summary>Records a retry. Its earlier attempts are rejected from now on.</summary>
+    /// <param name="question">
+    /// The encoded retry, followed by the milliseconds since the first attempt as an i64.
+    /// </param>
+    /// <returns><c>trace:u8, state:i64</c>, with the state of the row that an earlier attempt has read.</returns>
+    public byte[] Announce(ReadOnlySpan<byte> question)
+    {
+        var repeat = WriteAttempt.Read(question) ?? throw new InvalidDataException("a repeat has no id");
+        var age = BitConverter.ToInt64(question[^sizeof(long)..]);
+        lock (_gate)
+        {
+            Add(repeat);
+            _hasUnsavedRepeats = true;
+            if (time.GetElapsedTime(_horizon).TotalMilliseconds < age)
+            {
+                return Answer(AttemptTrace.Unknown, 0);
+            }
+
+            return _reads.TryGetValue(repeat.Write, out var state) || _olderReads.TryGetValue(repeat.Write, out state)
+                ? Answer(AttemptTrace.Read, state)
+                : Answer(AttemptTrace.None, 0);
+        }
+    }
+
+    /// <summary>
+    /// Called when the replicas or quorums change: earlier attempts may have read other replicas, so nothing is known
+    /// about them.
+    /// </summary>
+    public void MoveHorizon()
+    {
+        lock (_gate)
+        {
+            _horizon = time.GetTimestamp();
+        }
+    }
+
+    /// <summary>
+    /// Encodes the retries for storing in the folder's metadata; null if nothing has changed since the last call.
+    /// </summary>
+    public byte[]? TakeUnsaved()
+    {
+        lock (_gate)
+        {
+            if (!_hasUnsavedRepeats)
+            {
+                return null;
+            }
+
+            _hasUnsavedRepeats = false;
+            return [.. _repeats.SelectMany(repeat => new WriteAttempt(repeat.Key, repeat.Value).Encode())];
+        }
+    }
+
+    /// <summary>Loads what <see cref="TakeUnsaved"/> returned in an earlier process.</summary>
+    public void Load(ReadOnlySpan<byte> note)
+    {
+        lock (_gate)
+        {
+            foreach (var repeat in MemoryMarshal.Cast<byte, WriteAttempt>(note))
+            {
+                Add(repeat);
+            }
+        }
+    }
+
+    private static byte[] Answer(AttemptTrace trace, long state) => [(byte)trace, .. BitConverter.GetBytes(state)];
+
+    private void Add(WriteAttempt repeat)
+    {
+        _repeats[repeat.Write] = Math.Max(repeat.AgeMs, _repeats.GetValueOrDefault(repeat.Write));
+        if (_repeats.Count > MaxRepeats)
+        {
+            _repeats.RemoveAt(0);
+        }
+    }
+
+    private void BeginGeneration()
+    {
+        if (_olderReads.Count > 0)
+        {
+            _horizon = Math.Max(_horizon, _readsSince);
+        }
+
+        var emptied = _olderReads;
+        emptied.Clear();
+        _olderReads = _reads;
+        _reads = emptied;
+        _readsSince = time.GetTimestamp();
+    }
+}

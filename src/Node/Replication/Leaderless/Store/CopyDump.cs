@@ -1,0 +1,91 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The format in which backups hold the rows of tables without a leader: <c>(key length:u16, storage key, record
+/// length:u32, record) × n</c>.
+/// </summary>
+internal static class CopyDump
+{
+    private const int RowsAtOnce = 1000;
+    private const int BytesAtOnce = 4 << 20;
+
+    /// <summary>Writes a row.</summary>
+    public static void Write(IBufferWriter<byte> target, KeptRow row)
+    {
+        BinaryPrimitives.WriteUInt16LittleEndian(target.GetSpan(2), (ushort)row.Place.Length);
+        target.Advance(2);
+        target.Write(row.Place);
+        BinaryPrimitives.WriteInt32LittleEndian(target.GetSpan(4), row.Record.Length);
+        target.Advance(4);
+        target.Write(row.Record);
+    }
+
+    /// <summary>Reads the rows of a file, one after the other.</summary>
+    /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
+    public static IEnumerable<KeptRow> Read(string path)
+    {
+        using var source = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, 128 << 10);
+        var head = new byte[4];
+        while (source.ReadAtLeast(head.AsSpan(0, 2), 2, throwOnEndOfStream: false) == 2)
+        {
+            var place = Read(source, BinaryPrimitives.ReadUInt16LittleEndian(head));
+            source.ReadExactly(head);
+            yield return new KeptRow(place, Read(source, BinaryPrimitives.ReadInt32LittleEndian(head)));
+        }
+    }
+
+    /// <summary>Reads the first row of some bytes, and advances past it.</summary>
+    /// <returns>Null if the bytes are truncated or malformed.</returns>
+    public static KeptRow? TakeFirst(ref ReadOnlySpan<byte> bytes)
+    {
+        var end = bytes.Length < 2 ? 0 : 2 + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
+        if (end < 2 + CopyKey.TableLength || bytes.Length < end + 4
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]) is var length && length > bytes.Length - end - 4)
+        {
+            return null;
+        }
+
+        var row = new KeptRow(bytes[2..end].ToArray(), bytes.Slice(end + 4, (int)length).ToArray());
+        bytes = bytes[(end + 4 + (int)length)..];
+        return row;
+    }
+
+    /// <summary>Merges the rows of a file into a replica. Rows of tables that it does not store are skipped.</summary>
+    /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
+    public static void Take(string path, LocalCopy copy, IReadOnlyList<Table> placed)
+    {
+        var (batch, bytes) = (new List<CopyWrite>(), 0L);
+        var tables = placed.ToDictionary(table => table.Created);
+        foreach (var (place, record) in Read(path))
+        {
+            batch.Add(new CopyWrite(PlaceIn(tables, place), kept => CopyRecord.Merge(kept, record)));
+            bytes += record.Length;
+            if (batch.Count == RowsAtOnce || bytes >= BytesAtOnce)
+            {
+                copy.ApplyAsync(batch).GetAwaiter().GetResult();
+                (batch, bytes) = ([], 0);
+            }
+        }
+
+        copy.ApplyAsync(batch).GetAwaiter().GetResult();
+    }
+
+    /// <summary>A backup stores all keys without a partition. This adds the partition for a placed table.</summary>
+    private static byte[] PlaceIn(Dictionary<long, Table> placed, byte[] place) =>
+        placed.TryGetValue(CopyKey.TableOf(place), out var table)
+            ? Partitions.PlaceOf(table, place.AsSpan(CopyKey.TableLength))
+            : place;
+
+    private static byte[] Read(Stream source, int length)
+    {
+        var bytes = new byte[length];
+        source.ReadExactly(bytes);
+        return bytes;
+    }
+}

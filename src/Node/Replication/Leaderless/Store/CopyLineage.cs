@@ -1,0 +1,140 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The chain of histories from which a cluster was recovered. A replica's folder identifies a table by the revision
+/// that created it, and a recovered cluster reuses revisions. So a table in a folder from an earlier history belongs to
+/// this cluster only if it was created no later than the fork: the last revision that both histories share.
+/// </summary>
+/// <param name="History">The history whose ancestors these are.</param>
+/// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
+internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ancestors)
+{
+    private const string FileName = LocalCopy.FolderName + ".history";
+
+    /// <summary>Every frame between replicas carries the ancestors.</summary>
+    private const int MaxAncestors = 8;
+
+    /// <summary>Represents the histories before a recovery by an older version, which recorded no lineage.</summary>
+    private const ulong Unrecorded = ulong.MaxValue;
+
+    /// <summary>The last revision that a folder has in common with this history; 0 for none.</summary>
+    /// <param name="note">The folder's metadata.</param>
+    /// <param name="hasRunHere">Whether an older version may have run it in this node's data folder.</param>
+    public long SharedWith(FolderNote note, bool hasRunHere)
+    {
+        if (note.History == History)
+        {
+            return long.MaxValue;
+        }
+
+        var at = IndexOf(note.History);
+        if (at < 0)
+        {
+            at = IndexOf(Unrecorded);
+        }
+
+        if (note.IsExact || (at < 0 && !hasRunHere))
+        {
+            return at < 0 ? 0 : Ancestors[at].Revision;
+        }
+
+        // The folder has run past every fork that is not later than its configuration.
+        var passed = at < 0 ? Ancestors : Ancestors[..(at + 1)];
+        var ahead = passed.Where(ancestor => ancestor.Index > note.Facts.Holders.Configuration).ToList();
+        if (ahead.Count > 0)
+        {
+            return ahead[^1].Revision;
+        }
+
+        // The lost end of a log may have had such a configuration too, so the last fork needs more evidence.
+        return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
+    }
+
+    /// <summary>Builds the lineage of a history that continues from a parent history.</summary>
+    /// <param name="history">The new history.</param>
+    /// <param name="parent">The parent history.</param>
+    /// <param name="index">The index of the new history's first configuration.</param>
+    /// <param name="parentEpoch">The parent's epoch.</param>
+    /// <param name="earlier">The lineage that the folder knows already.</param>
+    public static CopyLineage Of(ulong history, ulong parent, long index, int parentEpoch, CopyLineage? earlier)
+    {
+        List<Ancestor> ancestors = [new Ancestor(parent, long.MaxValue, index)];
+        if (parentEpoch > 1 && earlier?.History != parent)
+        {
+            ancestors.Add(new Ancestor(Unrecorded, long.MaxValue, Index: 0));
+        }
+
+        ancestors.AddRange(earlier?.Ancestors ?? []);
+        return new CopyLineage(history, [.. ancestors.Take(MaxAncestors)]);
+    }
+
+    /// <summary>Returns a copy in which no ancestor shares anything after a revision.</summary>
+    public CopyLineage ForkedAt(long revision) => this with
+    {
+        Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
+    };
+
+    /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
+    public static CopyLineage? Load(string data)
+    {
+        var path = Path.Combine(data, FileName);
+        try
+        {
+            var reader = new FrameReader(File.ReadAllBytes(path));
+            return Read(ref reader);
+        }
+        catch (Exception missing) when (missing is FileNotFoundException or InvalidDataException)
+        {
+            // The other nodes will send it again.
+            return null;
+        }
+    }
+
+    /// <summary>Replaces the lineage in a data folder.</summary>
+    public void Save(string data)
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        Write(writer);
+        DurableFile.Replace(Path.Combine(data, FileName), bytes.ToArray());
+    }
+
+    /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>
+    public void Write(BinaryWriter writer)
+    {
+        writer.Write(History);
+        writer.Write((byte)Ancestors.Length);
+        foreach (var (history, revision, index) in Ancestors)
+        {
+            writer.Write(history);
+            writer.Write(revision);
+            writer.Write(index);
+        }
+    }
+
+    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
+    /// <exception cref="InvalidDataException">The bytes end too early.</exception>
+    public static CopyLineage Read(ref FrameReader reader)
+    {
+        var history = reader.UInt64();
+        var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.Byte());
+        while (ancestors.Count < ancestors.Capacity)
+        {
+            ancestors.Add(new Ancestor(reader.UInt64(), reader.Int64(), reader.Int64()));
+        }
+
+        return new CopyLineage(history, ancestors.MoveToImmutable());
+    }
+
+    private int IndexOf(ulong history) => Ancestors.Select(ancestor => ancestor.History).ToList().IndexOf(history);
+}
+
+/// <summary>A history from which a cluster was recovered.</summary>
+/// <param name="History">Its id.</param>
+/// <param name="Revision">The last revision that the cluster has of it.</param>
+/// <param name="Index">The log index of the first configuration after it.</param>
+internal readonly record struct Ancestor(ulong History, long Revision, long Index);

@@ -1,0 +1,214 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Checks that this node's replica folder is still the one that the cluster knows. Every frame from another replica
+/// passes through here before its content is used. It detects three cases: the folder belongs to another history (from
+/// before a recovery); it was rolled back, and lacks writes that it acknowledged; or it has missed deletes whose
+/// tombstones the others have forgotten. Thread-safe.
+/// </summary>
+internal sealed partial class FolderGuard(
+    LeaderlessOptions options, ICopyHolders holders, TableRouter tables, OwnCopy own, Gossip gossip, Layouts layouts,
+    ILogger logger)
+{
+    private readonly PeerMarks _marks = new(own);
+    private readonly Lock _gate = new();
+
+    /// <summary>The nodes that have reported no lineage.</summary>
+    private readonly ConcurrentDictionary<string, bool> _withoutLineage = new(StringComparer.Ordinal);
+    private volatile CopyLineage? _lineage = CopyLineage.Load(options.Data);
+    private volatile bool _hasMetOlderNode;
+
+    private CopyLineage? Lineage => _lineage is { } known && known.History == holders.HistoryId ? known : null;
+
+    /// <summary>
+    /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>.
+    /// </summary>
+    /// <param name="node">The receiver; null if it has not sent its name.</param>
+    public byte[] EncodeFor(string? node) => new FrameSender(
+        options.Node, holders.HistoryId, own.Open().Mark, node is null ? default : _marks.Of(node), Lineage)
+        .EncodeBehind(gossip.Encoded);
+
+    /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
+    /// <returns>The sender, for <see cref="Remember"/>; null for a node before 0.4.0.</returns>
+    /// <exception cref="InvalidDataException">The frame must be ignored.</exception>
+    public async ValueTask<FrameSender?> HearAsync(ReadOnlyMemory<byte> encoded)
+    {
+        var (facts, sender) = Read(encoded.Span);
+        if (sender is not null && sender.History != holders.HistoryId)
+        {
+            throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
+        }
+
+        LearnLineage(sender);
+        if (gossip.FormerHistory is not null)
+        {
+            throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
+        }
+
+        if (gossip.HasMissedDeletes(facts))
+        {
+            own.FailAsSetBack("was rolled back to an older state, and could bring deleted rows back");
+        }
+
+        var copy = own.Open();
+        // The sender remembers a write position that this folder has not reached, so the folder was rolled back. It
+        // continues as a new disk.
+        if (sender is not null && copy.Lacks(sender.Yours) && !IsBeforeOwnRecovery(copy, sender.Yours))
+        {
+            var isFirst = await copy.RenewAsync(sender.Yours).ConfigureAwait(false);
+            layouts.Reset();
+            if (isFirst)
+            {
+                LogSetBack(logger, sender.Node);
+            }
+        }
+
+        gossip.Hear(facts);
+        return sender;
+    }
+
+    /// <summary>Decodes the gossip state from what <see cref="EncodeFor"/> wrote on another node.</summary>
+    public CopyFacts FactsOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).Facts;
+
+    /// <summary>
+    /// Remembers how far a sender has written. The previous mark must be sent to it first, so that it can detect a
+    /// rollback.
+    /// </summary>
+    public void Remember(FrameSender? sender)
+    {
+        if (sender is not null)
+        {
+            _marks.Raise(sender.Node, sender.Own);
+        }
+    }
+
+    /// <summary>Writes the other members' marks to the disk.</summary>
+    public Task KeepAsync() => _marks.KeepAsync(gossip.Members);
+
+    /// <summary>The last revision that a folder which was set aside has in common with the cluster.</summary>
+    public long SharedWith(LocalCopy aside) =>
+        FolderNote.Of(aside, options.Node) is { } note ? FindFork(note, own.HasHeld(aside)) ?? 0 : 0;
+
+    /// <summary>Adopts a folder of a former history, and drops its tables that the cluster does not share.</summary>
+    /// <returns>Whether the folder now belongs to this history.</returns>
+    public async Task<bool> AdoptAsync()
+    {
+        if (gossip.FormerHistory is not { } former)
+        {
+            return true;
+        }
+
+        if (FindFork(former, own.HasRunUnderOlderVersion) is not { } fork)
+        {
+            return false;
+        }
+
+        var copy = own.Open();
+        if (former.History != holders.HistoryId)
+        {
+            await own.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
+            await copy.ForgetDropsAsync().ConfigureAwait(false);
+            layouts.Reset();
+            if (options.Epoch > 1 && holders.Holders is { Own: 0, Nodes.Length: 1 })
+            {
+                await copy.NoteAsync(FolderNotes.Recovered, BitConverter.GetBytes(copy.Mark.Run)).ConfigureAwait(false);
+            }
+        }
+
+        if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && copy.Tables.States.Count > 0)
+        {
+            LogOlderRecovery(logger);
+        }
+
+        gossip.Adopt(keepsFacts: copy.Tables.States.Count > 0);
+        await gossip.KeepAsync().ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>
+    /// Whether a mark is from before an operator recovered the cluster from this folder, and so accepted the loss of
+    /// what it lacked. Its node was then the only voter, so no other could refill it.
+    /// </summary>
+    private static bool IsBeforeOwnRecovery(LocalCopy copy, FolderMark mark) =>
+        copy.FindNote(FolderNotes.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
+
+    /// <returns>The last revision that the folder shares with the cluster; null while that is unknown.</returns>
+    private long? FindFork(FolderNote note, bool hasRunHere)
+    {
+        if (note.History == holders.HistoryId)
+        {
+            return long.MaxValue;
+        }
+
+        if (Lineage is { } lineage)
+        {
+            return lineage.SharedWith(note, hasRunHere);
+        }
+
+        // No older version has run a cluster whose history has an id of its own.
+        if (options.Epoch == 1 && !note.IsExact && hasRunHere && holders.HistoryId == options.ClusterId)
+        {
+            return tables.Leaderless.Count > 0 ? long.MaxValue : null;
+        }
+
+        if (options.Epoch == 1)
+        {
+            // A node with an empty log reports the plain cluster id until it has the first configuration.
+            return holders.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
+        }
+
+        // A version before 0.4.0 has recovered the cluster, and has recorded no fork.
+        return _hasMetOlderNode || gossip.Holders.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
+    }
+
+    private (CopyFacts Facts, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
+    {
+        var (facts, same) = gossip.Current;
+        if (!encoded.StartsWith(same))
+        {
+            facts = CopyFacts.Read(encoded, options.Node);
+            same = facts.Encode();
+        }
+
+        return (facts, FrameSender.Read(encoded[Math.Min(same.Length, encoded.Length)..]));
+    }
+
+    private void LearnLineage(FrameSender? sender)
+    {
+        if (options.Epoch == 1 || Lineage is not null)
+        {
+            return;
+        }
+
+        if (sender is null)
+        {
+            _hasMetOlderNode = true;
+        }
+        else if (sender.Lineage is { } told)
+        {
+            lock (_gate)
+            {
+                own.Keep(told);
+                _lineage = told;
+            }
+        }
+        else
+        {
+            _withoutLineage[sender.Node] = true;
+        }
+    }
+
+    [LoggerMessage(1921, LogLevel.Warning,
+        "this node's folder of the tables without a leader was rolled back: it lacks writes of which {Node} knows. It "
+        + "keeps its rows, and counts for no read until the others have filled it")]
+    private static partial void LogSetBack(ILogger logger, string node);
+
+    [LoggerMessage(1926, LogLevel.Warning,
+        "a version before 0.4.0 has run this node's tables without a leader after a recovery or a restore. A table "
+        + "that was made since then may show the rows of one that the recovery lost: check such tables")]
+    private static partial void LogOlderRecovery(ILogger logger);
+}

@@ -1,0 +1,80 @@
+using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Tracks the tables in which this node has acknowledged writes that reached no majority, as <c>w=1</c> allows. An
+/// isolated node may do that after the table was already dropped. So when it learns of the drop, it saves those rows to
+/// a file instead of discarding them. Thread-safe.
+/// </summary>
+internal sealed partial class IsolatedWrites(OwnCopy own, ILogger logger)
+{
+    private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(own.Open()));
+    private volatile bool _isChanged;
+
+    /// <summary>Records a write that reached too few replicas.</summary>
+    /// <param name="table">The table's id: the revision that created it.</param>
+    /// <param name="time">A time that is no later than the write's stamp.</param>
+    public void Add(long table, long time)
+    {
+        if (!_since.Value.TryGetValue(table, out var since) || time < since)
+        {
+            _since.Value.AddOrUpdate(table, time, (_, known) => Math.Min(known, time));
+            _isChanged = true;
+        }
+    }
+
+    /// <summary>Records that a majority still had a table at a time, so earlier writes preceded any drop.</summary>
+    public void Confirm(long table, long time)
+    {
+        if (_since.Value.TryGetValue(table, out var since) && since < time && _since.Value.TryRemove(table, out _))
+        {
+            _isChanged = true;
+        }
+    }
+
+    /// <summary>Saves the isolated writes of a dropped table to a file.</summary>
+    public void SaveDropped(long table)
+    {
+        if (!_since.Value.TryRemove(table, out var since))
+        {
+            return;
+        }
+
+        _isChanged = true;
+        var reason = $"the table without a leader of revision {table} was dropped while this node acknowledged writes "
+            + "to it that no majority accepted";
+        try
+        {
+            own.Lost.Save(own.Open(), table, LostRows.RangesOf(table), reason, since);
+        }
+        catch (IOException failed)
+        {
+            // A drop is how a low disk frees space, so it must not wait for free space.
+            LogUnsaved(logger, reason, failed.Message);
+        }
+    }
+
+    /// <summary>Stores the tracked tables in the folder, if they have changed.</summary>
+    public Task KeepAsync()
+    {
+        if (!_isChanged)
+        {
+            return Task.CompletedTask;
+        }
+
+        _isChanged = false;
+        long[] pairs = [.. _since.Value.SelectMany(table => new[] { table.Key, table.Value })];
+        return own.Open().NoteAsync(FolderNotes.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
+    }
+
+    private static ConcurrentDictionary<long, long> Load(LocalCopy copy)
+    {
+        var pairs = MemoryMarshal.Cast<byte, long>(copy.FindNote(FolderNotes.Isolated)).ToArray();
+        return new(pairs.Chunk(2).Select(pair => KeyValuePair.Create(pair[0], pair[1])));
+    }
+
+    [LoggerMessage(1925, LogLevel.Error, "{Reason}. They are lost, because they can't be saved: {Failure}")]
+    private static partial void LogUnsaved(ILogger logger, string reason, string failure);
+}

@@ -1,0 +1,75 @@
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Remembers the highest <see cref="FolderMark"/> that each other member's replica has reported. It is sent back to
+/// that member, which detects from it that its folder was rolled back. Thread-safe.
+/// </summary>
+internal sealed class PeerMarks(OwnCopy own)
+{
+    private readonly Lock _gate = new();
+    private Dictionary<string, FolderMark>? _marks;
+    private bool _hasChanged;
+
+    /// <summary>A member's mark; the default if it has reported none.</summary>
+    public FolderMark Of(string node)
+    {
+        lock (_gate)
+        {
+            return Marks().GetValueOrDefault(node);
+        }
+    }
+
+    /// <summary>Stores a mark if it is higher, or from another disk.</summary>
+    public void Raise(string node, FolderMark mark)
+    {
+        lock (_gate)
+        {
+            var known = Marks().GetValueOrDefault(node);
+            if (mark.Disk != known.Disk || mark.Position > known.Position)
+            {
+                Marks()[node] = mark;
+                _hasChanged = true;
+            }
+        }
+    }
+
+    /// <summary>Writes the members' marks to the disk, if one has changed.</summary>
+    public Task KeepAsync(IReadOnlyCollection<string> members)
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        lock (_gate)
+        {
+            if (!_hasChanged)
+            {
+                return Task.CompletedTask;
+            }
+
+            _hasChanged = false;
+            foreach (var (node, mark) in Marks().Where(one => members.Contains(one.Key)))
+            {
+                FrameSender.WriteName(writer, node);
+                mark.Write(writer);
+            }
+        }
+
+        return own.Open().NoteMarksAsync(bytes.ToArray());
+    }
+
+    private Dictionary<string, FolderMark> Marks()
+    {
+        if (_marks is null)
+        {
+            var reader = new FrameReader(own.Open().Marks);
+            _marks = new Dictionary<string, FolderMark>(StringComparer.Ordinal);
+            while (reader.Remaining > 0)
+            {
+                _marks.Add(reader.Text(), FolderMark.Read(ref reader));
+            }
+        }
+
+        return _marks;
+    }
+}

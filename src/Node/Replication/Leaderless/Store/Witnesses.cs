@@ -1,0 +1,93 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Detects a rollback of this node's folder with the help of a few other members, the witnesses. Each remembers how far
+/// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame. The node contacts them
+/// after its start, and keeps them informed of its writes.
+/// </summary>
+internal sealed class Witnesses(string self, OwnCopy own, Gossip gossip, CopyPeers peers, TimeProvider time)
+{
+    private const int MaxCount = 4;
+
+    /// <summary>A node that reaches no witness serves its own rows after this long.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
+
+    private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ConcurrentDictionary<string, FolderMark> _told = new(StringComparer.Ordinal);
+    private volatile bool _haveAllAnswered;
+
+    /// <summary>
+    /// Whether the folder is older than this process, and some witness has not responded since the start. That witness
+    /// may be the only one that knows of a write that the folder has lost.
+    /// </summary>
+    public bool MayBeSetBack
+    {
+        get
+        {
+            if (!_haveAllAnswered && All.All(_told.ContainsKey))
+            {
+                _haveAllAnswered = true;
+            }
+
+            return !_haveAllAnswered && gossip.WasStored;
+        }
+    }
+
+    /// <summary>The witnesses that may not know this replica's current mark.</summary>
+    public IEnumerable<string> Untold => All.Where(node => _told.GetValueOrDefault(node) != own.Open().Mark);
+
+    /// <summary>The witnesses: the first other members, voters first.</summary>
+    private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxCount);
+
+    /// <summary>
+    /// Delays a request until a folder from before the start was checked by a witness, or none is reachable.
+    /// </summary>
+    public async ValueTask AwaitGreetingAsync(CancellationToken cancellation)
+    {
+        if (!_greeted.Task.IsCompleted && (gossip.IsUnconfirmed || gossip.FormerHistory is not null))
+        {
+            await _greeted.Task.WaitAsync(_timeout, time, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!cancellation.IsCancellationRequested)
+            {
+                _greeted.TrySetResult();
+            }
+        }
+    }
+
+    /// <summary>Exchanges marks with all witnesses, until the first has responded.</summary>
+    public async Task GreetAsync(CancellationToken stop)
+    {
+        await foreach (var told in Task.WhenEach(All.Select(node => TellAsync(node, stop))).ConfigureAwait(false))
+        {
+            if (await told.ConfigureAwait(false))
+            {
+                break;
+            }
+        }
+
+        if (gossip.FormerHistory is null)
+        {
+            _greeted.TrySetResult();
+        }
+    }
+
+    /// <summary>Exchanges marks with one witness.</summary>
+    /// <returns>Whether it has responded.</returns>
+    public async Task<bool> TellAsync(string node, CancellationToken stop)
+    {
+        // Every version rejects a read of table 0 at once. Only the marks in the frame's prefix matter.
+        var mark = own.Open().Mark;
+        var answer = await peers.AskAsync(node, CopyRequest.About(CopyQuestion.Read, 0), PeerChannel.CopyComparisons)
+            .WaitAsync(stop).ConfigureAwait(false);
+        if (answer is not null)
+        {
+            _told[node] = mark;
+        }
+
+        return answer is not null;
+    }
+}

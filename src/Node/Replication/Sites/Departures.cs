@@ -1,0 +1,153 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Handles a shared table that another site no longer advertises. Either that site has left the table, or this site was
+/// removed from it. Confusing the two would remove the wrong site, so a definition changes only on what the other site
+/// states explicitly.
+/// </summary>
+/// <param name="local">This cluster.</param>
+internal sealed class Departures(LocalSite local)
+{
+    /// <summary>
+    /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
+    /// </summary>
+    /// <returns>Whether the site's row was written.</returns>
+    public async Task<bool> FollowAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
+    {
+        if (head.Site.Id != site.Id || head.Revision < site.Position)
+        {
+            // A site that was restored or rolled back can't report on what it has forgotten.
+            return false;
+        }
+
+        await FollowLeftAsync(own, site, head, stop);
+        var (told, copied) =
+            (head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal), site.Copied);
+        foreach (var copy in site.Copied.Where(copy => !told.Contains(copy.Table)))
+        {
+            var isOpen = false;
+            if (local.FindTable(copy.Table) is { } table && IsOf(copy, table)
+                && table.Definition.Sites.Contains(site.Name))
+            {
+                var after = Decide(
+                    table.Definition, own.Name, site.Name, copy.There, head, AreOthersSilent(table, own, site));
+                isOpen = after is null;
+                if (after is not null)
+                {
+                    _ = await local.DefineAsync(table.Name, table, WithRules(table, after), stop);
+                }
+            }
+
+            copied = isOpen
+                ? copied.Replace(copy, copy with { Here = 0, Silent = copy.Here | copy.Silent })
+                : copied.Remove(copy);
+        }
+
+        if (copied.SequenceEqual(site.Copied))
+        {
+            return false;
+        }
+
+        _ = await local.ApplyAsync(site with { Copied = copied }, default, [], stop);
+        return true;
+    }
+
+    /// <summary>Computes <see cref="PageHead.Left"/> for a site.</summary>
+    /// <param name="site">The requesting site.</param>
+    /// <param name="shared">The names of all tables that this site shares.</param>
+    public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
+    {
+        var left = site.Copied.Where(copy => !shared.Contains(copy.Table))
+            .Select(static copy => new LeftTable(copy.Table, copy.There)).ToImmutableArray();
+        return left.IsEmpty ? null : left;
+    }
+
+    /// <summary>
+    /// The error for a table that a site has stopped sending without a reason; null if there is none.
+    /// </summary>
+    public static LinkFault? FindSilence(SiteRow site, PageHead head) =>
+        site.Copied.FirstOrDefault(
+            copy => copy.Silent != 0 && head.Tables.All(told => told.Name != copy.Table)) is { Table: var table }
+            ? new LinkFault(
+                LinkReason.Definition,
+                $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
+                + $"'raftctl table unshare {table}'. "
+                + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true")
+            : null;
+
+    /// <summary>
+    /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
+    /// </summary>
+    /// <param name="mine">The current definition.</param>
+    /// <param name="own">This site's name.</param>
+    /// <param name="teller">The other site's name.</param>
+    /// <param name="there">The id (base origin) of its sharing of the table.</param>
+    /// <param name="head">The head of its page.</param>
+    /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
+    private static TableDefinition? Decide(
+        TableDefinition mine, string own, string teller, ulong there, PageHead head, bool areOthersSilent)
+    {
+        if (head.Without is not { } without)
+        {
+            // A site of 0.2.0 gives no reason. But only the table's owner removes sites, so the owner knows that the
+            // other one has left.
+            if (mine.Sites[0] == own)
+            {
+                return SitesDefinition.Without(mine, teller, own);
+            }
+        }
+        else if (without.FirstOrDefault(sharing => sharing.Base == there) is not { } goesOn)
+        {
+            return SitesDefinition.Without(mine, teller, own);
+        }
+        else if (goesOn.Edition > mine.Sharing.Edition)
+        {
+            return SitesDefinition.Unshared(mine);
+        }
+
+        return areOthersSilent ? SitesDefinition.Unshared(mine) : null;
+    }
+
+    private static bool IsOf(CopiedTable copy, Table table) =>
+        copy.Here == table.Definition.Sharing.Base || IsSilent(copy, table);
+
+    private static bool IsSilent(CopiedTable copy, Table table) =>
+        copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
+
+    /// <summary>Removes a site from the tables that it left before this site had copied them from it.</summary>
+    private async Task FollowLeftAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
+    {
+        foreach (var left in head.Left ?? [])
+        {
+            if (!TableNames.IsValid(left.Name) || local.FindTable(left.Name) is not { } table
+                || site.Copied.Any(copy => copy.Table == left.Name))
+            {
+                continue;
+            }
+
+            // A definition that the site has not received yet may have added it again.
+            var mine = table.Definition;
+            if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
+            {
+                var after = WithRules(table, SitesDefinition.Without(mine, site.Name, own.Name));
+                _ = await local.DefineAsync(table.Name, table, after, stop);
+            }
+        }
+    }
+
+    private TableDefinition WithRules(Table table, TableDefinition after)
+    {
+        using var rows = local.Store.Read();
+        return SharingChange.KeepRules(rows, table.Definition, after);
+    }
+
+    private bool AreOthersSilent(Table table, OwnSite own, SiteRow site)
+    {
+        using var rows = local.Store.Read();
+        return table.Definition.Sites.Where(other => other != own.Name && other != site.Name)
+            .All(other => SiteRow.Read(rows, other)?.Copied.Any(copy => IsSilent(copy, table)) == true);
+    }
+}

@@ -1,0 +1,264 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>A table on whose definition two sites agree.</summary>
+/// <param name="Here">The table in this cluster.</param>
+/// <param name="There">Its definition at the other site.</param>
+/// <param name="Told">Everything that the other site advertised about it.</param>
+internal sealed record LinkedTable(Table Here, TableDefinition There, ToldTable Told)
+{
+    /// <summary>The record that marks it as copied.</summary>
+    public CopiedTable Copy => new(Here.Name, Here.Definition.Sharing.Base, There.Sharing.Base);
+}
+
+/// <summary>
+/// Reconciles the local table definitions with those that another site advertises in each page. It creates missing
+/// tables, and adopts definitions with a higher edition. Only a table's owner, the first of its sites, normally changes
+/// the definition. If two definitions are incompatible, the table is not replicated.
+/// </summary>
+/// <param name="local">This cluster.</param>
+internal sealed class HeardTables(LocalSite local)
+{
+    private readonly HeardLineages _lineages = new(local);
+    private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreed = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _read = new(StringComparer.Ordinal);
+
+    /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
+    /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
+    /// <exception cref="LinkFault">
+    /// A table that is already followed differs. Nothing may be applied then, because its changes would be skipped.
+    /// </exception>
+    public async Task<(List<LinkedTable> Tables, LinkFault? Problem)> DefineAsync(OwnSite own, SiteRow site, PageHead head, CancellationToken stop)
+    {
+        if (_read.Count > head.Tables.Length)
+        {
+            // Otherwise the definitions of tables that are no longer advertised would accumulate.
+            _read.Clear();
+            _agreed.Clear();
+            _lineages.Forget();
+        }
+
+        var (tables, problem) = (new List<LinkedTable>(), (LinkFault?)null);
+        var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
+        foreach (var told in head.Tables)
+        {
+            var copy = copies.GetValueOrDefault(told.Name);
+            var (linked, fault) = await DefineOneAsync(own, site, head, told, copy, stop);
+            problem ??= fault;
+            if (linked is not null)
+            {
+                tables.Add(linked);
+            }
+        }
+
+        return (tables, problem ?? Departures.FindSilence(site, head) ?? FindTimeAhead(tables));
+    }
+
+    /// <summary>
+    /// Adopts changes of the homes (which site writes which rows). Everything that the other site wrote before it
+    /// changed them must have arrived.
+    /// </summary>
+    public async Task TakeHomesAsync(LinkedTable table, string own, string teller, CancellationToken stop)
+    {
+        var mine = table.Here.Definition;
+        if (!mine.Homes.IsEmpty && HomeDefinition.Merge(
+            mine.Homes, table.There.Homes, own, teller, mine.Sites) is var merged && !merged.SequenceEqual(mine.Homes))
+        {
+            _ = await local.DefineAsync(table.Here.Name, table.Here, mine with { Homes = merged }, stop);
+        }
+    }
+
+    /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
+    private static bool CanFollow(TableDefinition older, TableDefinition newer, bool hasJoined) =>
+        // The owner has checked each single change of the columns, and several changes can do what one can't.
+        DefinitionChange.Decide(hasJoined && older.IsFree == newer.IsFree
+            ? older with { Columns = newer.Columns }
+            : older, newer, out _) is null;
+
+    /// <returns>The table if it is shared, or else why it can't start; neither if it is ignored.</returns>
+    private async ValueTask<(LinkedTable? Table, LinkFault? Problem)> DefineOneAsync(
+        OwnSite own, SiteRow site, PageHead head, ToldTable told, CopiedTable? copy, CancellationToken stop)
+    {
+        var known = TableNames.IsValid(told.Name)
+            ? local.FindTable(told.Name)
+            : throw new LinkFault(LinkReason.Malformed, $"it shares '{told.Name}', which is not a valid table name");
+        var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
+        try
+        {
+            var theirs = Read(told, own, site);
+            isFollowed &= copy?.There == theirs.Sharing.Base;
+            if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
+            {
+                // This site has ended the sharing, and the other one has yet to learn that.
+                return default;
+            }
+
+            if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
+            {
+                // Only a site that already shares the table can add another one.
+                return default;
+            }
+
+            var (apart, joins) = isFollowed
+                ? default
+                : _lineages.Check(told, theirs, known?.Definition, copy, site, own.Name);
+            if (apart is not null)
+            {
+                return (null, new LinkFault(LinkReason.Definition, apart));
+            }
+
+            // Every page lists all tables, and most are unchanged.
+            if (!IsAgreed(known, theirs) && Decide(told.Name, known, theirs, own, head, joins) is { } taken)
+            {
+                known = await local.DefineAsync(told.Name, known, taken, stop);
+            }
+
+            if (known?.Definition.Sites.Contains(site.Name) != true)
+            {
+                return default;
+            }
+
+            var linked = new LinkedTable(known, theirs, told);
+            return (own.Rules is null ? linked : await _lineages.NoteAsync(linked, isFollowed, own.Name, stop), null);
+        }
+        catch (LinkFault fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
+        {
+            return (null, fault);
+        }
+    }
+
+    /// <summary>
+    /// Reports that this site's history is ahead of its clock. The other site only sees writes from the future, but
+    /// this one knows that all its later writes will be too.
+    /// </summary>
+    private LinkFault? FindTimeAhead(List<LinkedTable> tables)
+    {
+        var ahead = (local.Store.Applied.Time - local.Now) / 1_000_000;
+        if (tables.Count == 0 || ahead <= HeardChanges.MostAhead.TotalSeconds)
+        {
+            return null;
+        }
+
+        using var rows = local.Store.Read();
+        return PageFormats.AcceptsFutureTimes(rows)
+            ? null
+            : new LinkFault(
+                LinkReason.Clock,
+                $"it accepts no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
+                + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
+                + "in docs/operate/site-recovery.md");
+    }
+
+    private bool IsAgreed(Table? known, TableDefinition theirs) =>
+        known is not null && _agreed.TryGetValue(known.Name, out var agreed) && agreed.Revision == known.Revision
+            && ReferenceEquals(agreed.Theirs, theirs);
+
+    /// <summary>The definition to store locally; null if the current one stays.</summary>
+    private TableDefinition? Decide(
+        string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head, bool joins)
+    {
+        var (own, teller) = (site.Name, head.Site.Name);
+        if (known is not { Definition: var mine })
+        {
+            // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
+            // up.
+            var isHeld = site.Format >= PageFormats.Second && theirs.Homes.Any(home => home.Site == own);
+            return theirs with
+            {
+                Homes = HomeDefinition.Begin(theirs.Homes, own),
+                Sharing = new TableSharing(
+                    theirs.Sharing.Edition, local.Store.Applied.Revision, SiteIds.New(own), isHeld),
+            };
+        }
+
+        if (mine.Sites.IsEmpty)
+        {
+            // Another site must not gain access to a local table just by naming it.
+            throw new LinkFault(LinkReason.Definition, ShareAdvice.OfUnshared(table, theirs, teller));
+        }
+
+        var (order, isSame) = (theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition), SitesDefinition.IsSameShape(mine, theirs));
+        var isContested = mine.Sites[0] != theirs.Sites[0]
+            && (joins || (order > 0 ? mine.Sites[0] == own : theirs.Sites[0] == teller));
+        var (older, newer) = order > 0 ? (mine, theirs) : (theirs, mine);
+        if (!isSame
+            && (order == 0 || isContested
+                || !CanFollow(older, newer, order > 0 ? HasJoined(known) : IsFollowed(known, teller))))
+        {
+            throw new LinkFault(LinkReason.Definition, ShareAdvice.OfDifferent(table, mine, theirs, teller));
+        }
+
+        if (order > 0 && head.Without is null && !theirs.Sites.Contains(mine.Sites[0])
+            && IsFollowed(known, mine.Sites[0]))
+        {
+            // A site of 0.2.0 that the owner has removed believes that the owner has left.
+            return null;
+        }
+
+        // A site that joins a table which others already share accepts their owner.
+        if (order > 0 || (joins && mine.Sites[0] != theirs.Sites[0]))
+        {
+            return Take(theirs.Sites, theirs.Sharing.Edition);
+        }
+
+        // Two sites that started sharing at the same time each named itself as the owner, and must agree on one.
+        if (order == 0 && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
+            && mine.Sites.Contains(theirs.Sites[0]))
+        {
+            // The other site learns of additional sites only through a new edition.
+            ImmutableArray<string> both = [.. theirs.Sites.Union(mine.Sites)];
+            return Take(both, theirs.Sharing.Edition + (both.Length > theirs.Sites.Length ? 1 : 0));
+        }
+
+        _agreed[table] = (known.Revision, theirs);
+        return null;
+
+        TableDefinition Take(ImmutableArray<string> sites, long edition) =>
+            theirs with { Sites = sites, Homes = mine.Homes, Sharing = mine.Sharing with { Edition = edition } };
+    }
+
+    private TableDefinition Read(ToldTable told, OwnSite own, SiteRow site)
+    {
+        if (_read.TryGetValue(told.Name, out var read) && read.Text == told.Definition)
+        {
+            return read.Definition;
+        }
+
+        var text = Encoding.UTF8.GetBytes(told.Definition);
+        var definition = StoredDefinition.Read(text);
+        if (!DefinitionWriter.Stored(definition).AsSpan().SequenceEqual(text))
+        {
+            throw new LinkFault(LinkReason.Version, $"its definition of {told.Name} has parts that this version does not know: upgrade this site");
+        }
+
+        // A home may belong to a site that has left, until another takes it over. So validate with the homes replaced.
+        using var stated = JsonDocument.Parse(DefinitionWriter.Told(definition with { Homes = [.. definition.Homes.Select(home => home with { Site = site.Name })] }));
+        var fault = DefinitionReader.Read(told.Name, stated.RootElement, out _)
+            ?? (definition.Sites.Contains(own.Name) && definition.Sites.Contains(site.Name) ? null : new Fault("sites", "does not name both sites"));
+        _read[told.Name] = fault is null
+            ? (told.Definition, definition)
+            : throw new LinkFault(LinkReason.Definition, $"its table {told.Name} can't be made here: {fault.Place} {fault.Detail}");
+        return definition;
+    }
+
+    /// <summary>
+    /// Whether the rows here were only ever written under the definitions that all sites of the table follow.
+    /// </summary>
+    private bool HasJoined(Table table)
+    {
+        using var rows = local.Store.Read();
+        return rows.SizeOf(table.Name).Rows == 0
+            || SiteRow.ReadAll(rows).Others.Any(
+                site => site.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base));
+    }
+
+    private bool IsFollowed(Table table, string site)
+    {
+        using var rows = local.Store.Read();
+        return SiteRow.Read(rows, site)?.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base) == true;
+    }
+}

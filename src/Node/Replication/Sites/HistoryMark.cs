@@ -1,0 +1,29 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Identifies a transaction in a site's history, to detect a rollback. A site whose folders were rolled back reuses its
+/// revisions, but with other times.
+/// </summary>
+/// <param name="Revision">Its revision.</param>
+/// <param name="Time">Its time, in microseconds since 1970.</param>
+internal sealed record HistoryMark(long Revision, long Time)
+{
+    /// <summary>Finds a revision; null when the history does not have it.</summary>
+    public static HistoryMark? Of(IRowReader rows, long revision)
+    {
+        if (revision < Math.Max(1, rows.OldestRevision) || revision > rows.Position.Revision)
+        {
+            return null;
+        }
+
+        using var walk = rows.Changes(new ChangePlace(revision));
+        walk.ShowsRanges = true;
+        return walk.NextTransaction() && walk.Revision == revision ? new HistoryMark(revision, walk.Time) : null;
+    }
+
+    /// <summary>Whether two marks have the same revision but are different transactions.</summary>
+    public static bool Differ(HistoryMark? one, HistoryMark? other) =>
+        one is not null && one.Revision == other?.Revision && one.Time != other.Time;
+}

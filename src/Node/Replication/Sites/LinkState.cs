@@ -1,0 +1,70 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The status of the link to another site, for operators, metrics and the leader's other jobs. Its timestamps are from
+/// the node's monotonic clock.
+/// </summary>
+/// <param name="Fault">Why it is stalled; null if it is not.</param>
+/// <param name="Whole">
+/// The last timestamp as of which all of the site's changes have arrived, or when the link started.
+/// </param>
+internal sealed record LinkState(LinkFault? Fault, long Whole)
+{
+    /// <summary>When the site last responded; null for never.</summary>
+    public long? Heard { get; init; }
+
+    /// <summary>The version of its program; null before its first response.</summary>
+    public string? Version { get; init; }
+
+    /// <summary>How far its clock is ahead of this cluster's; null before its first response.</summary>
+    public TimeSpan? ClockOffset { get; init; }
+
+    /// <summary>How far the time of its history is ahead of its own clock.</summary>
+    public TimeSpan HistoryAhead { get; init; }
+
+    /// <inheritdoc cref="PageHead.MaxWeight"/>
+    public long? MaxWeight { get; init; }
+
+    /// <summary>How many of its revisions were not processed yet.</summary>
+    public long Behind { get; init; }
+
+    /// <summary>The table that is being copied; null for none.</summary>
+    public string? Copying { get; init; }
+
+    /// <summary>
+    /// The revision of this cluster up to which the site has the changes; null before its first response.
+    /// </summary>
+    public long? Confirmed { get; init; }
+
+    /// <summary>The tables that the site shares with this one, as it last advertised them.</summary>
+    public ImmutableArray<ToldTable> Told { get; init; } = [];
+
+    /// <summary>
+    /// The last head from the site up to which all its changes have arrived, with only the followed tables; null for
+    /// none.
+    /// </summary>
+    public PageHead? Settled { get; init; }
+
+    /// <summary>What the comparison that runs here has found so far; null when none runs.</summary>
+    public ComparedRows? Comparing { get; init; }
+
+    /// <summary>The number of the last comparison that the site has started.</summary>
+    public long RoundThere { get; init; }
+
+    /// <summary>What the site's own last comparison found; null for none.</summary>
+    public ComparedRows? ComparedThere { get; init; }
+
+    /// <summary>The tables that the site knows of but does not share, so that its rows differ.</summary>
+    /// <param name="shared">The tables that this site shares with it.</param>
+    public List<string> FindRefused(IEnumerable<Table> shared) =>
+    [
+        .. shared.Where(table => table.Revision <= Confirmed).Select(static table => table.Name)
+            .Except(Told.Select(static told => told.Name)),
+    ];
+
+    /// <summary>For how long changes of the site may have been missing here.</summary>
+    public TimeSpan Lag(TimeProvider time) => Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(Whole);
+}

@@ -1,0 +1,206 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The access that links to other sites have to this cluster: it reads rows and definitions, and proposes their changes
+/// to the Raft log.
+/// </summary>
+/// <param name="Consensus">Proposes the received changes.</param>
+/// <param name="Store">The rows.</param>
+/// <param name="Definitions">Finds tables.</param>
+/// <param name="Time">The node's clock.</param>
+/// <param name="RefuseRoom">
+/// Returns why the disks lack space for a transaction and changes of some weight; null if they have it.
+/// </param>
+internal sealed record LocalSite(
+    IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time,
+    Func<byte[], long, string?> RefuseRoom)
+{
+    private const int MostCopiesInRow = 4;
+
+    private static readonly TimeSpan _proposal = TimeSpan.FromSeconds(60);
+
+    /// <summary>
+    /// The greatest weight that each link has tried to stage since it last applied staged changes. Each attempt leaves
+    /// its chunks in the history, so a link must not start again until there is space for that much.
+    /// </summary>
+    private readonly ConcurrentDictionary<string, long> _tried = new(StringComparer.Ordinal);
+
+    /// <inheritdoc cref="Core.Leases.LeaseKeeper.IsKeptAlive"/>
+    public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
+
+    /// <summary>The revision that this node had applied when it became the leader.</summary>
+    public Func<long> LeadsSince { get; init; } = static () => 0;
+
+    /// <inheritdoc cref="LostVersions.IsDiskLow"/>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
+    /// <summary>
+    /// The tables that a site shares with this one, as it last advertised them; null before its first response.
+    /// </summary>
+    public Func<string, ImmutableArray<ToldTable>?> ToldBy { get; init; } = static _ => null;
+
+    /// <summary>The memory budget for the rows of tables that are being copied.</summary>
+    public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;
+
+    /// <summary>The cluster's clock, in microseconds since 1970.</summary>
+    public long Now => SharedChanges.Now(Consensus.Clock);
+
+    /// <inheritdoc cref="OwnSite.Rules"/>
+    public int? Rules
+    {
+        get
+        {
+            using var rows = Store.Read();
+            return OwnSite.Read(rows)?.Rules;
+        }
+    }
+
+    /// <summary>
+    /// Applies a site's changes and writes its row (with the link's position) atomically, and only if the row is
+    /// unchanged since it was read. So no change is skipped or applied out of order, despite crashes and changes of
+    /// leader.
+    /// </summary>
+    /// <param name="site">The site's new row, with the revision at which it was read.</param>
+    /// <param name="changes">The changes, of any length.</param>
+    /// <param name="tables">The definitions that they were checked against.</param>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <returns>The row with its new revision.</returns>
+    public Task<SiteRow> ApplyAsync(
+        SiteRow site, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables, CancellationToken stop) =>
+        ApplyAsync(site, default, changes, tables, stop);
+
+    /// <summary>Applies changes whose first chunks are already staged.</summary>
+    public async Task<SiteRow> ApplyAsync(
+        SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables,
+        CancellationToken stop)
+    {
+        Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
+        (site, staged, changes) = await StageAsync(site, staged, changes, stop);
+        (site, var puts) = site.ToPuts(MayKeepCopiesApart(site));
+        var prefix = staged.Count > 0 ? StagedParts.PrefixOf(site.Name) : [];
+        var merge = new Transaction(
+            [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
+            [site.Unchanged()],
+            [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropLeftOver(site.Name, staged)],
+            []);
+        site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
+        if (staged.Count > 0)
+        {
+            _ = _tried.TryRemove(site.Name, out _);
+        }
+
+        return site;
+    }
+
+    /// <summary>Stages changes in the store, except for the last ones, which fit into one entry.</summary>
+    /// <returns>The row with its new revision, all chunks staged so far, and those last changes.</returns>
+    public async Task<(SiteRow Site, StagedParts Staged, ReadOnlyMemory<byte> Left)> StageAsync(
+        SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, CancellationToken stop)
+    {
+        for (; changes.Length > StagedParts.Longest; changes = changes[StagedParts.Longest..])
+        {
+            var next = staged.ToNext(site, changes[..StagedParts.Longest]);
+            staged = staged with { Count = staged.Count + 1 };
+            var needed = _tried[site.Name] = Math.Max(staged.Weight, _tried.GetValueOrDefault(site.Name));
+            site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
+        }
+
+        return (site, staged, changes);
+    }
+
+    /// <summary>Finds a table as it is now.</summary>
+    public Table? FindTable(string table)
+    {
+        using var rows = Store.Read();
+        return Definitions.Find(rows, table, rows.Position.Revision);
+    }
+
+    /// <summary>Writes a definition, unless the table has changed since it was read.</summary>
+    /// <returns>The table afterwards.</returns>
+    public async Task<Table?> DefineAsync(
+        string table, Table? known, TableDefinition definition, CancellationToken stop)
+    {
+        var put = new Operation.Put(SystemTables.Tables, Encoding.UTF8.GetBytes(table),
+            DefinitionWriter.Stored(definition), SystemTables.ContentType);
+        var define = new Transaction([new TableRequirement(table, known?.Revision ?? 0)], [], [put], []);
+        _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
+        return FindTable(table);
+    }
+
+    /// <summary>Writes a transaction, in the entry format that only nodes with shared tables apply.</summary>
+    /// <returns>The revision afterwards.</returns>
+    /// <exception cref="LinkFault">It was not written, or may not have been.</exception>
+    public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfLeaderless, stop);
+
+    /// <summary>Writes this site's row with another <see cref="OwnSite.Origin"/>.</summary>
+    public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
+
+    /// <summary>
+    /// Switches to a later version of the rules by which entries are applied. Nodes of older versions can't apply this
+    /// entry.
+    /// </summary>
+    public Task TakeRulesAsync(int rules, CancellationToken stop)
+    {
+        using var rows = Store.Read();
+        var format = rules > 2 ? EntryFormats.OfHeldVersions : EntryFormats.OfSharedExpiry;
+        return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToReplace(rows), format, stop);
+    }
+
+    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
+    {
+        var encoded = EntryCodec.EncodeTransactionOf(
+            Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry), transaction);
+        // Positions and names need almost no space, and storing a confirmation lets history be compacted.
+        if ((weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
+            && RefuseRoom(encoded, weight) is { } full)
+        {
+            throw new LinkFault(LinkReason.Here, full);
+        }
+
+        using var limit = new TimeLimit(_proposal, Time, stop);
+        return await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token) switch
+        {
+            Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,
+            Proposal.Done => throw new LinkFault(LinkReason.Starting, "the site or a table was changed here meanwhile"),
+            Proposal.TooNew => throw new LinkFault(LinkReason.Version, "not all nodes here run a version with shared tables: 'raftctl status' shows them"),
+            Proposal.NoRoom tight => throw new LinkFault(
+                LinkReason.Here, $"the disk of {tight.Node} has too little free space for the changes: give it more space"),
+            Proposal.Overloaded => throw new LinkFault(LinkReason.Here, "too many writes wait in this cluster"),
+            _ => throw new LinkFault(LinkReason.Here, "this cluster commits no writes now"),
+        };
+    }
+
+    /// <summary>
+    /// Whether to store the list of copied tables in a separate row. A short list stays in the site's row, so that a
+    /// cluster with few shared tables can be downgraded to the last release.
+    /// </summary>
+    private bool MayKeepCopiesApart(SiteRow site)
+    {
+        if (site.IsCopiedApart || site.Copied.Length <= MostCopiesInRow)
+        {
+            return site.IsCopiedApart;
+        }
+
+        using var rows = Store.Read();
+        return OwnSite.Read(rows)?.Format >= PageFormats.Second;
+    }
+
+    /// <summary>
+    /// Drops the staged chunks of an interrupted attempt, whose changes a third site may have delivered first.
+    /// </summary>
+    private Operation[] DropLeftOver(string site, StagedParts staged)
+    {
+        using var rows = Store.Read();
+        return staged.Count == 0 && StagedParts.AreIn(rows, site) ? [StagedParts.Drop(site)] : [];
+    }
+}

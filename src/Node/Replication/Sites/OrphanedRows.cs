@@ -1,0 +1,124 @@
+using System.Text;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Expires orphaned rows, on the leader. A shared row on a client's lease at another site is on a local proxy lease,
+/// and ends when that site reports the lease's end. It is an orphan if no such report will come: that site has left the
+/// table, or it is this site and the client's lease ended before the row arrived.
+/// </summary>
+/// <param name="local">This cluster.</param>
+/// <param name="log">Warned before rows of another site's clients expire.</param>
+internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
+{
+    private const int RowsAtOnce = 100;
+
+    /// <summary>A search uses at most 1/50 of the leader's time.</summary>
+    private const int TimeShare = 50;
+
+    /// <summary>When this leader first found orphaned rows on each lease.</summary>
+    private Dictionary<long, long> _foundAt = [];
+
+    private (long Ended, TimeSpan Took) _lastSearch;
+
+    /// <summary>
+    /// Expires the rows that have been orphans for one TTL of their lease, as if it were not renewed.
+    /// </summary>
+    public async Task SweepAsync(CancellationToken stop)
+    {
+        if (local.Time.GetElapsedTime(_lastSearch.Ended) < _lastSearch.Took * TimeShare)
+        {
+            return;
+        }
+
+        var now = local.Time.GetTimestamp();
+        var orphans = Find();
+        _lastSearch = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(now));
+        var newlyFound = orphans.Count(one => one.Grace > TimeSpan.Zero && !_foundAt.ContainsKey(one.Lease));
+        if (newlyFound > 0)
+        {
+            LogOrphans(log, newlyFound);
+        }
+
+        _foundAt = orphans.ToDictionary(static one => one.Lease, one => _foundAt.GetValueOrDefault(one.Lease, now));
+        foreach (var due in orphans.Where(one => local.Time.GetElapsedTime(_foundAt[one.Lease]) >= one.Grace))
+        {
+            await EndAsync(due, stop);
+        }
+    }
+
+    /// <summary>
+    /// The table of a row on a lease. The record of an open conflict is on the lease of a concurrent version, and has
+    /// the table in its key.
+    /// </summary>
+    private static string TableOf(RowName row) => row.Table == SystemTables.Conflicts
+        ? Encoding.UTF8.GetString(row.Key.Span[..row.Key.Span.IndexOf((byte)0)])
+        : row.Table;
+
+    private List<Orphans> Find()
+    {
+        using var rows = local.Store.Read();
+        var found = new List<Orphans>();
+        var own = OwnSite.Read(rows)?.Name;
+        HashSet<Expiry>? ownLeases = null;
+        foreach (var (id, created, expiry) in ExpiryLeases.Proxies(rows))
+        {
+            if (own is not null && expiry.Holder == SiteNames.HashOf(own))
+            {
+                ownLeases ??= [.. LeaseRecord.All(rows).Select(one => ExpiryLeases.HeldBy(own, one.Id, one.Lease))];
+                if (!ownLeases.Contains(expiry))
+                {
+                    found.Add(new Orphans(id, created, expiry.Holder, TimeSpan.Zero));
+                }
+            }
+            else if (RowsWithoutHolder(rows, id, expiry.Holder).Any())
+            {
+                found.Add(new Orphans(id, created, expiry.Holder, TimeSpan.FromMilliseconds(expiry.TtlMs)));
+            }
+        }
+
+        return found;
+    }
+
+    private async Task EndAsync(Orphans orphans, CancellationToken stop)
+    {
+        List<RowName> ending;
+        using (var rows = local.Store.Read())
+        {
+            var holder = orphans.Grace == TimeSpan.Zero ? (ulong?)null : orphans.Holder;
+            ending = [.. RowsWithoutHolder(rows, orphans.Lease, holder)];
+        }
+
+        foreach (var chunk in ending.Chunk(RowsAtOnce))
+        {
+            var trim = new Operation.TrimLease(orphans.Lease, orphans.Created, Term: 0, [.. chunk]);
+            _ = await local.ProposeAsync(Transaction.Of(trim), stop);
+        }
+    }
+
+    /// <summary>The rows of a lease whose tables are not shared with a site; all of them for null.</summary>
+    private IEnumerable<RowName> RowsWithoutHolder(IRowReader rows, long lease, ulong? holder) => rows
+        .RowsOfLease(lease)
+        .Where(static row => row.Table != SystemTables.Locks)
+        .GroupBy(TableOf)
+        .Where(table => local.Definitions.Find(rows, table.Key, rows.Position.Revision)?.Definition.Sites
+            .Any(site => SiteNames.HashOf(site) == holder) != true)
+        .SelectMany(static table => table);
+
+    [LoggerMessage(
+        2323,
+        LogLevel.Warning,
+        "rows are on {Count} leases of a site that no longer shares their tables with this one: they end after one "
+        + "term of their lease, unless you put them again without it")]
+    private static partial void LogOrphans(ILogger log, int count);
+
+    /// <summary>A proxy lease with orphaned rows.</summary>
+    /// <param name="Lease">Its id.</param>
+    /// <param name="Created">The revision that created it.</param>
+    /// <param name="Holder">The site of the client's lease.</param>
+    /// <param name="Grace">How long the rows stay; zero if the client's lease is known to have ended.</param>
+    private sealed record Orphans(long Lease, long Created, ulong Holder, TimeSpan Grace);
+}

@@ -1,0 +1,49 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>The format versions of a <see cref="SitePage"/>, and which of them a site accepts.</summary>
+internal static class PageFormats
+{
+    /// <summary>Every site accepts it.</summary>
+    public const byte First = 1;
+
+    /// <summary>A site accepts it from state version 5 on.</summary>
+    public const byte Second = 2;
+
+    /// <summary>A site accepts it from state version 6 on.</summary>
+    public const byte Third = 3;
+
+    private const int StateVersionOfSecond = 5;
+
+    /// <summary>
+    /// The newest format under a state version. A site announces the format of its cluster's state version, not of its
+    /// programs. Otherwise a page from another site would raise the state version here, and prevent a downgrade.
+    /// </summary>
+    public static byte OfNode(int stateVersion) => stateVersion switch
+    {
+        >= EntryFormats.OfHeldVersions => Third,
+        StateVersionOfSecond => Second,
+        _ => First,
+    };
+
+    /// <summary>Whether this site accepts writes whose times are in the future.</summary>
+    /// <remarks>
+    /// Its later writes of those rows get such times too, and an older site's link would stall at them.
+    /// </remarks>
+    public static bool AcceptsFutureTimes(IRowReader rows)
+    {
+        var (own, others) = SiteRow.ReadAll(rows);
+        return own?.Format >= Third && others.All(static site => site.Format >= Third);
+    }
+
+    /// <summary>
+    /// The newest format that all these sites accept. A site that has never responded counts as an old one.
+    /// </summary>
+    /// <param name="rows">A read view.</param>
+    /// <param name="sites">The sites of a table, with this one or without.</param>
+    public static byte OfAll(IRowReader rows, IEnumerable<string> sites) => OwnSite.Read(rows) is { } own
+        ? sites.Where(site => site != own.Name).Select(site => SiteRow.Read(rows, site)?.Format ?? First).Append(
+            own.Format).Min()
+        : First;
+}

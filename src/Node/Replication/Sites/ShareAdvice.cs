@@ -1,0 +1,99 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The messages that tell an operator what to do when a local table does not match the one that another site shares.
+/// </summary>
+internal static class ShareAdvice
+{
+    /// <summary>The table here is not shared.</summary>
+    public static string OfUnshared(string table, TableDefinition theirs, string teller) =>
+        $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, teller)} here to merge "
+        + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
+
+    /// <summary>The other site still shares a table that this one has left.</summary>
+    public static string OfLeftHere(string table) =>
+        $"its {table} is a table that this site has stopped sharing. {ChoiceOfTwoAges(table)}";
+
+    /// <summary>The other site has left the table here, and shares another one of that name.</summary>
+    public static string OfLeftThere(string table) =>
+        $"it has stopped sharing the table {table} here, and its {table} is a later one. {ChoiceOfTwoAges(table)}";
+
+    /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
+    public static string OfNamesake(string table) =>
+        $"its {table} and the {table} here are two tables, and each has been shared with other sites. {Choice(table)}";
+
+    /// <summary>The other site has just shared its table.</summary>
+    public static string OfNewcomer(string table, string teller) =>
+        $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
+        + $"{teller} says why";
+
+    /// <summary>The table here has rows from before its sharing, and this site has shared it earlier.</summary>
+    public static string OfOldRows(string table, bool hasSums)
+    {
+        var refill = $"To fill {table} again, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
+            + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that "
+            + "at the other sites";
+        return hasSums
+            ? $"the table {table} here has rows from an earlier sharing, whose sums would count twice. {refill}"
+            : $"the table {table} here has rows from an earlier sharing, and rows that were deleted since would come "
+                + $"back. {refill}. To merge the rows all the same, run 'raftctl table join {table}' here";
+    }
+
+    /// <summary>This cluster replaces a lost one, and has not reached a third site of the table yet.</summary>
+    public static string OfUnheardSite(string table, string site) =>
+        $"its {table} may be a table that the other sites have dropped, so this site first synchronizes with {site}: link the two "
+        + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "
+        + $"{table}' here";
+
+    /// <summary>Two other sites have two tables of one name, and this site knows neither.</summary>
+    public static string OfTwoTables(string table, string site) =>
+        $"its {table} and that of {site} are two tables, and this site joins neither until one is left: see 'raftctl "
+        + $"site list' at {site}";
+
+    /// <summary>A site was restored, and may be a copy that runs beside the original.</summary>
+    public static string OfRestored(string site) =>
+        $"{site} was restored from a backup or recovered, and talks to no other site yet. If that cluster replaces "
+        + $"{site}, stop the old one and run 'raftctl site name {site}' at the new one";
+
+    /// <summary>Both tables are shared, and their definitions differ.</summary>
+    public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string teller) =>
+        mine.Conflicts == theirs.Conflicts
+        ? $"both sites have defined the table {table}, and the definitions differ: "
+            + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
+        : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
+            + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, teller)}";
+
+    /// <summary>A site that has left a table takes it only under a new sharing.</summary>
+    private static string ChoiceOfTwoAges(string table) =>
+        $"{Choice(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
+        + "and share it again there";
+
+    /// <summary>Only the operator knows which table has the rows that count. The later one can be empty.</summary>
+    private static string Choice(string table) =>
+        $"Look at the rows of both, and choose the table that stays. At the sites of the other one, run 'raftctl table "
+        + $"unshare {table}', and then drop it, or share and join it again. The owner of the table that stays may "
+        + "have to add those sites again";
+
+    private static string Remedy(string table, TableDefinition theirs, string teller)
+    {
+        var rule = theirs.Conflicts.Name();
+        // No option states the rules of columns, and a shell would misread other beginnings of keys.
+        if (MergeDefinition.RulesOf(theirs).Values.Any(static column => column != ColumnRule.Newest)
+            || theirs.Homes.Any(
+                static home => !home.Prefix.All(
+                    static letter => char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':')))
+        {
+            return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
+                + (MergeDefinition.HasSums(theirs) ? " with this site first in sites" : "");
+        }
+
+        var homes = string.Concat(
+            theirs.Homes.Select(
+                static home => home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"));
+        return $"run 'raftctl table share {table} --with {teller} --conflicts {rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
+    }
+}

@@ -1,0 +1,140 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Replicates the keep-alives of shared rows with a TTL. Other sites expire such a row at the deadline in its record,
+/// so a renewal here must go through the log and move that deadline.
+/// </summary>
+internal static class SharedLeases
+{
+    /// <summary>The usual bound on another site's clock offset, in microseconds. An alert fires beyond it.</summary>
+    private const long UsualClockOffset = 1_000_000;
+
+    private const int MaximumRenewals = 100;
+
+    /// <summary>
+    /// The transaction that moves the deadline of the shared rows on a lease that a put has created. It is null for
+    /// other leases, whose renewal needs no log entry.
+    /// </summary>
+    public static byte[]? RenewalOf(IStateMachine store, Definitions definitions, long id)
+    {
+        using var rows = store.Read();
+        return IsShared(rows, definitions, id)
+            ? EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)))
+            : null;
+    }
+
+    /// <summary>Moves the deadlines of leases to a full TTL from now, through the log.</summary>
+    public static async Task RenewAsync(LocalSite local, IEnumerable<long> leases, CancellationToken stop)
+    {
+        foreach (var chunk in leases.Chunk(MaximumRenewals))
+        {
+            _ = await local.ProposeAsync(
+                Transaction.Of([.. chunk.Select(static id => new Operation.RenewExpiry(id))]), stop);
+        }
+    }
+
+    /// <summary>
+    /// Logs the keep-alives from before a table was shared. Otherwise the other sites would expire those rows at their
+    /// first deadlines.
+    /// </summary>
+    public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
+    {
+        if (local.Rules is null)
+        {
+            return Task.CompletedTask;
+        }
+
+        using var rows = local.Store.Read();
+        var sharings = tables.ToDictionary(
+            static table => table.Here.Name,
+            table => HistoryMark.Of(rows, table.Here.Definition.Sharing.Since + 1),
+            StringComparer.Ordinal);
+        var leases = new List<long>();
+        foreach (var (id, created, lease) in LeaseRecord.All(rows))
+        {
+            if (lease is not { Implicit: true, SharedId: 0 })
+            {
+                continue;
+            }
+
+            // An earlier leader may have received keep-alives. One TTL after the sharing started, those have run out,
+            // and a renewal would only bring back rows that the other sites have expired.
+            bool MayLive(HistoryMark? sharing) => created < sharing?.Revision
+                && local.Now < sharing?.Time + (1000 * lease.TtlMs)
+                && IsOfEarlierLeader(local, rows, created);
+            var isKeptAlive = local.IsKeptAlive(id);
+            if ((isKeptAlive || sharings.Values.Any(MayLive)) && rows.RowsOfLease(id).Any(
+                row => sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing))))
+            {
+                leases.Add(id);
+            }
+        }
+
+        return RenewAsync(local, leases, stop);
+    }
+
+    /// <summary>Whether any shared row has a deadline.</summary>
+    public static bool HasDeadlines(LocalSite local)
+    {
+        using var rows = local.Store.Read();
+        return ExpiryLeases.Replicated(rows).Any();
+    }
+
+    /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>
+    public static bool HasRowOnClientLease(IRowReader rows, string table) => LeaseRecord.All(rows)
+        .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
+
+    /// <summary>
+    /// The lease of a row that another site has expired too early; 0 for none. Keep-alives from before the sharing are
+    /// not in the log, so that site knew only the first deadline. Renewing the lease before the merge keeps the row.
+    /// </summary>
+    public static long EndedEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
+    {
+        var revision = rows.Position.Revision;
+        if (!theirs.Expiries.HasEnded(theirs.Versions.Newest!)
+            || rows.Get(table.Name, theirs.Key.Span, revision)?.Lease is not (> 0 and var id)
+            || !local.IsKeptAlive(id))
+        {
+            return 0;
+        }
+
+        // An end long before the first deadline is a revocation.
+        var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
+        return lease is { Implicit: true, SharedId: 0 }
+            && ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset
+            ? id
+            : 0;
+    }
+
+    private static bool IsOfEarlierLeader(LocalSite local, IRowReader rows, long revision)
+    {
+        if (revision < rows.OldestRevision)
+        {
+            return revision <= local.LeadsSince();
+        }
+
+        // A new leader still applies entries of earlier terms, so only the history tells exactly.
+        using var walk = rows.Changes(new ChangePlace(revision));
+        return walk.NextTransaction() && walk.Term < local.Consensus.LedTerm;
+    }
+
+    private static bool IsShared(IRowReader rows, Definitions definitions, long id)
+    {
+        var revision = rows.Position.Revision;
+        if (OwnSite.Read(rows)?.Rules is null
+            || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } stored
+            || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease)
+        {
+            return false;
+        }
+
+        // A lease that other sites have known may get shared rows again, so its deadline must stay true.
+        return lease.SharedId != 0 || rows.RowsOfLease(id).Any(
+            row => definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false });
+    }
+}

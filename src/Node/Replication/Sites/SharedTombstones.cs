@@ -1,0 +1,87 @@
+using System.Buffers;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
+/// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
+/// row.
+/// </summary>
+/// <param name="local">This cluster.</param>
+/// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
+internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> settled)
+{
+    private const int AtOnce = 5000;
+
+    private readonly Dictionary<string, (long, long)> _swept = new(StringComparer.Ordinal);
+
+    /// <summary>Sweeps the tables for which more is confirmed than last time.</summary>
+    public async Task SweepAsync(CancellationToken stop)
+    {
+        foreach (var (table, horizon) in FindHorizons().Where(found => _swept.GetValueOrDefault(found.Table.Name) != found.Horizon))
+        {
+            for (KeyRange? keys = SharedRows.KeysOf(table.Name); keys is { } rest; stop.ThrowIfCancellationRequested())
+            {
+                var changes = new ArrayBufferWriter<byte>();
+                keys = Find(table, rest, horizon, changes);
+                if (changes.WrittenCount > 0)
+                {
+                    _ = await local.ProposeAsync(new Transaction([table.Requirement!.Value], [], [new Operation.MergeChanges(0, changes.WrittenMemory)], []), stop);
+                }
+            }
+
+            _swept[table.Name] = horizon;
+        }
+    }
+
+    /// <summary>For each table: the revision that all its sites have, and the time before which all their writes are here.</summary>
+    private List<(Table Table, (long Revision, long Time) Horizon)> FindHorizons()
+    {
+        using var rows = local.Store.Read();
+        var (own, found) = (OwnSite.Read(rows)?.Name, new List<(Table, (long, long))>());
+        foreach (var table in SharedChanges.Tables(rows, local.Definitions).Where(static table => table.Definition.Conflicts != ConflictRule.Merge))
+        {
+            var heads = table.Definition.Sites.Where(site => site != own).Select(settled).ToList();
+#if CHAOS
+            if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
+            {
+                found.Add((table, (rows.Position.Revision, long.MaxValue)));
+                continue;
+            }
+
+#endif
+            if (heads.TrueForAll(head => head?.Tables.Any(told => told.Name == table.Name && told.Follows == table.Definition.Sharing.Base) == true))
+            {
+                found.Add((table, (heads.Min(static head => head!.Confirmed), Math.Min(rows.Position.Time, heads.Min(static head => head!.Time)))));
+            }
+        }
+
+        return found;
+    }
+
+    /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
+    /// <returns>The remaining keys; null for none.</returns>
+    private KeyRange? Find(Table table, KeyRange keys, (long Revision, long Time) horizon, ArrayBufferWriter<byte> changes)
+    {
+        using var rows = local.Store.Read();
+        var looked = 0;
+        foreach (var row in rows.Range(SystemTables.Versions, keys, rows.Position.Revision))
+        {
+            if (looked++ == AtOnce)
+            {
+                return keys with { Start = row.Key };
+            }
+
+            if (row.Revision <= horizon.Revision && SharedRecord.Read(row.Value) is { IsTombstone: true } record && SharedRows.LatestIn(record.Versions.Seen) < horizon.Time)
+            {
+                new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
+            }
+        }
+
+        return null;
+    }
+}

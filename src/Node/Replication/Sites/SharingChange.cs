@@ -1,0 +1,129 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Validates a client's new table definition with respect to sharing between sites, and computes the sharing state to
+/// store: the edition, the homes and the owner.
+/// </summary>
+internal static class SharingChange
+{
+    /// <summary>Completes a definition with the table's sharing: its sites, rules and homes.</summary>
+    /// <param name="before">The current definition, which is shared.</param>
+    /// <param name="wanted">A definition without <c>sites</c>; afterwards the completed one.</param>
+    /// <returns>The validation error; null if it is valid.</returns>
+    public static Fault? Complete(TableDefinition before, ref TableDefinition wanted)
+    {
+        wanted = wanted with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
+        if (wanted.IsFree)
+        {
+            return null;
+        }
+
+        var rules = MergeDefinition.RulesOf(before);
+        wanted = wanted with
+        {
+            Columns =
+                [.. wanted.Columns.Select(column => column with { Merge = rules.GetValueOrDefault(column.Name) })],
+        };
+        return wanted.Columns.Select(static column => MergeDefinition.Check(column)?.In(Places.Member("", column.Name)))
+            .FirstOrDefault(static fault => fault is not null);
+    }
+
+    /// <summary>
+    /// Keeps the columns' merge rules after a sharing ends, because uploads and the next sharing merge by them. Such a
+    /// definition needs state version 5, so a cluster that may still be downgraded to 0.2.0 loses them.
+    /// </summary>
+    /// <param name="rows">A read view.</param>
+    /// <param name="before">The current definition; null for a new table.</param>
+    /// <param name="after">The new definition.</param>
+    public static TableDefinition KeepRules(IRowReader rows, TableDefinition? before, TableDefinition after)
+    {
+        if (before is not { Sites.IsEmpty: false }
+            || after is not { Sites.IsEmpty: true, Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge }
+            || MergeDefinition.RulesOf(before) is not { Count: > 0 } rules
+            || (OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0))
+        {
+            return after;
+        }
+
+        return after with { Conflicts = ConflictRule.Merge, Columns = [.. after.Columns.Select(WithRule)] };
+
+        Column WithRule(Column column)
+        {
+            var kept = column with { Merge = rules.GetValueOrDefault(column.Name) };
+            return MergeDefinition.Check(kept) is null ? kept : column;
+        }
+    }
+
+    /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
+    /// <param name="rows">A read view.</param>
+    /// <param name="known">The current table; null for a new one.</param>
+    /// <param name="isForced">Whether this site overrules one that is lost.</param>
+    /// <param name="after">The requested definition, and afterwards the one to store.</param>
+    /// <returns>The validation error; null if it is valid.</returns>
+    public static Fault? Decide(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
+    {
+        var (own, before) = (OwnSite.Read(rows)?.Name, known?.Definition);
+        if (after.Sites.IsEmpty)
+        {
+            if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))
+            {
+                return new Fault(
+                    "sites",
+                    "can't end while rows are on leases of this site's clients, since the other sites can't follow "
+                    + "those leases then: revoke the leases first, or unshare the table with --force");
+            }
+
+            // With two sites the sharing ends for both, and no home is left behind.
+            return !isForced && before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == own)
+                ? new Fault(
+                    "home",
+                    $"has rows that are written at {own}, and the other sites continue: give them away first with "
+                    + "'raftctl table home'. If no other site has this table any more, unshare it with --force")
+                : null;
+        }
+
+        if (own is null || !after.Sites.Contains(own))
+        {
+            return new Fault("sites", own is null ? "needs a name for this cluster: run 'raftctl site name NAME' first" : $"must name this site, {own}, too");
+        }
+
+        if (HomeDefinition.Decide(before, after, own, isForced, out var homes) is { } elsewhere)
+        {
+            return elsewhere;
+        }
+
+        if (before is not { Sites.IsEmpty: false })
+        {
+            var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
+            var sharing = new TableSharing(1, rows.Position.Revision, SiteIds.NewBase(own, hasRows));
+            after = after with { Homes = homes, Sharing = sharing };
+            var hasSums = MergeDefinition.HasSums(after);
+            return hasSums && after.Sites[0] != own && hasRows
+                ? new Fault("sites", $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied")
+                : null;
+        }
+
+        var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
+        // Forcing a lost site out does not unblock the homes: this site must still catch up with the others.
+        var isHeld = before.Sharing.IsHeld && !(isForced && isSame);
+        after = after with
+        {
+            Homes = homes,
+            Sharing = before.Sharing with { Edition = before.Sharing.Edition + (isSame ? 0 : 1), IsHeld = isHeld },
+        };
+        if (isSame || before.Sites[0] == own)
+        {
+            return null;
+        }
+
+        // The overruling site becomes the owner, so that the others can detect it if the former owner kept changing the
+        // table.
+        after = after with { Sites = [own, .. after.Sites.Remove(own)] };
+        return isForced ? null : new Fault(
+            "sites", $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true");
+    }
+}

@@ -1,0 +1,49 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The part of this cluster's history that another site has not confirmed yet, and that must be retained for it.
+/// </summary>
+/// <param name="Revisions">How many revisions it has.</param>
+/// <param name="Age">How old the oldest of them is.</param>
+internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
+{
+    /// <summary>Measures it.</summary>
+    /// <param name="rows">A read view.</param>
+    /// <param name="shared">The tables that are shared with the site.</param>
+    /// <param name="confirmed">The last revision that the site has.</param>
+    /// <param name="now">The cluster's clock, in microseconds since 1970.</param>
+    public static SiteBacklog Of(IRowReader rows, IReadOnlyList<Table> shared, long confirmed, long now)
+    {
+        if (NeededFrom(shared, confirmed) is not { } last || last >= rows.Position.Revision)
+        {
+            return default;
+        }
+
+        using var walk = rows.Changes(new ChangePlace(Math.Max(last + 1, rows.OldestRevision)));
+        walk.ShowsRanges = true;
+        for (var skipped = 0; walk.NextTransaction(); skipped++)
+        {
+            // No site confirms a revision that only moves a link's position.
+            if (skipped == 1000 || !walk.NextChange() || !walk.Table.SequenceEqual("$sites"u8))
+            {
+                return new SiteBacklog(rows.Position.Revision - last - skipped, TimeSpan.FromMicroseconds(Math.Max(0, now - walk.Time)));
+            }
+        }
+
+        return default;
+    }
+
+    /// <summary>The oldest revision that some site still needs; null when no table is shared with one.</summary>
+    public static long? OldestNeeded(IRowReader rows)
+    {
+        var sites = SiteRow.ReadAll(rows).Others;
+        var tables = sites.IsEmpty ? [] : SharedChanges.Tables(rows, new Definitions()).ToList();
+        return sites.Min(site => NeededFrom(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed));
+    }
+
+    private static long? NeededFrom(IReadOnlyList<Table> shared, long confirmed) =>
+        shared.Count == 0 ? null : Math.Max(confirmed, shared.Min(static table => table.Definition.Sharing.Since));
+}

@@ -1,0 +1,125 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Http.Headers;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The HTTP client for requests to other sites. It adds the token and certificate that they require, and remembers
+/// which addresses have failed.
+/// </summary>
+/// <param name="options">The node's options.</param>
+/// <param name="time">Measures timeouts.</param>
+internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisposable
+{
+    /// <summary>How long a site holds a request open while it has no changes.</summary>
+    public static readonly TimeSpan Poll = TimeSpan.FromSeconds(2);
+
+    private const int LongestRefusal = 64 << 10;
+
+    private readonly ConcurrentDictionary<Uri, long> _failed = new();
+    private readonly TableLists _heard = new();
+    private readonly SiteTokens _tokens = new(options.SiteTokens);
+    private readonly HttpClient _http = new(options.Network ?? new SocketsHttpHandler
+    {
+        UseProxy = false,
+        AllowAutoRedirect = false,
+        ConnectTimeout = TimeSpan.FromSeconds(3),
+        // So that names are resolved and certificates are checked again.
+        PooledConnectionLifetime = TimeSpan.FromMinutes(5),
+        SslOptions =
+        {
+            RemoteCertificateValidationCallback = new SiteTrust(options.SiteAuthorities, options.Tls?.Authorities).Accept,
+            LocalCertificateSelectionCallback = options.Security.Certificates?.ToItself().LocalCertificateSelectionCallback,
+        },
+    })
+    { Timeout = Timeout.InfiniteTimeSpan };
+
+    private long _failures;
+
+    /// <summary>The URL of a target at a node. The target is not normalized, so dot segments stay.</summary>
+    public static Uri At(Uri node, string target) =>
+        new(node.GetLeftPart(UriPartial.Authority)
+            + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+
+    /// <summary>
+    /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request.
+    /// </summary>
+    public IEnumerable<Uri> AddressesOf(SiteRow site) => site.Urls.OrderBy(url => _failed.GetValueOrDefault(url));
+
+    /// <summary>Records that an address has failed.</summary>
+    public void Avoid(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
+
+    /// <summary>Sends a request.</summary>
+    /// <exception cref="LinkFault">The token can't be read.</exception>
+    public Task<HttpResponseMessage> SendAsync(string site, HttpRequestMessage request, HttpCompletionOption until, CancellationToken stop)
+    {
+        if (_tokens.Find(site) is { } token)
+        {
+            request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
+        }
+
+        return _http.SendAsync(request, until, stop);
+    }
+
+    /// <summary>Requests a page of changes from a site.</summary>
+    /// <param name="own">This cluster.</param>
+    /// <param name="site">The site's name.</param>
+    /// <param name="url">One of its nodes.</param>
+    /// <param name="query">The query string that selects the page.</param>
+    /// <param name="silence">
+    /// How long the connection may be idle. The complete response has no limit, because a long transaction on a slow
+    /// link takes its time.
+    /// </param>
+    /// <param name="body">Takes ownership of the response, and streams the changes that the result lacks.</param>
+    /// <param name="stop">Cancels the request.</param>
+    public async Task<SitePage> AskAsync(
+        OwnSite own, string site, Uri url, string query, TimeSpan silence, PageBody body, CancellationToken stop)
+    {
+        using var limit = new TimeLimit(silence, time, stop);
+        using var request = new HttpRequestMessage(
+            HttpMethod.Get,
+            At(url, $"/v1/sites/{own.Name}/changes?id={SiteIds.Text(own.Id)}&lineage={SiteIds.Text(own.Lineage)}&{query}"));
+        // Older sites reject a parameter that they don't know, and ignore this header.
+        var known = _heard.Of(site);
+        request.Headers.TryAddWithoutValidation(
+            "Accept", $"{SitePage.ContentType}; format={own.Format}; list={SiteIds.Text(known?.Id ?? 0)}");
+        var answer = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
+        if (answer.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
+        {
+            using var refusal = answer;
+            await refusal.Content.LoadIntoBufferAsync(LongestRefusal, limit.Token);
+            throw Refusal(own.Name, site, refusal, await refusal.Content.ReadAsByteArrayAsync(limit.Token));
+        }
+
+        var page = await body.BeginAsync(answer, own.Format, silence, stop);
+        return page with { Head = _heard.Complete(site, known, page.Head) };
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _http.Dispose();
+
+    private static LinkFault Refusal(string own, string site, HttpResponseMessage answer, byte[] body)
+    {
+        if (answer.Content.Headers.ContentType?.MediaType != "application/problem+json")
+        {
+            return new LinkFault(LinkReason.Unreachable, $"its address returns {(int)answer.StatusCode} {answer.ReasonPhrase}, and not as a node does");
+        }
+
+        using var problem = JsonDocument.Parse(body);
+        var detail = problem.RootElement.GetProperty("detail").GetString();
+        return (answer.StatusCode, problem.RootElement.GetProperty("code").GetString()) switch
+        {
+            (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
+            (_, "unauthenticated" or "forbidden") => new(
+                LinkReason.Refused,
+                $"it rejects the request: {detail}. Run 'raftctl token create {own} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
+            (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it rejects the request: {detail}"),
+            ( >= HttpStatusCode.InternalServerError, _) => new(LinkReason.Unreachable, $"it can't respond now: {detail}"),
+            _ => new(LinkReason.Refused, $"it rejects the request: {detail}"),
+        };
+    }
+}

@@ -1,0 +1,157 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>What a site found when it compared another site's rows with its own.</summary>
+/// <param name="Round">The comparison's number, which both sites share; 0 for the first copy.</param>
+/// <param name="Ended">When it ended, in microseconds since 1970; 0 while it runs.</param>
+/// <param name="Rows">The rows and tombstones that the other site has.</param>
+/// <param name="Repaired">Those that were missing or outdated here, and are now repaired.</param>
+/// <param name="Left">Those that still differ.</param>
+internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0)
+{
+    /// <summary>The tables that one site shares with the other, and that were not compared; null for none.</summary>
+    public SkippedTables? Skipped { get; init; }
+}
+
+/// <summary>
+/// Anti-entropy between two sites: compares another site's tables with the local ones, a page at a time, and merges
+/// what this site lacks. The other site does the same in the other direction.
+/// </summary>
+/// <remarks>
+/// Each page is read at the revision that the link has reached, so writes in flight don't count as differences.
+/// </remarks>
+/// <param name="local">This cluster.</param>
+/// <param name="round">The comparison's number.</param>
+/// <param name="repaired">How many rows an earlier comparison had repaired when this one replaced it.</param>
+/// <param name="goal">The other site's newest revision when the comparison started.</param>
+internal sealed class SiteComparison(LocalSite local, long round, long repaired, long goal)
+{
+    private const int MostBytes = 8 << 20;
+
+    private readonly HashSet<string> _done = new(StringComparer.Ordinal);
+    private CopiedTable? _table;
+    private byte[] _after = [];
+    private SiteChange? _forgotten;
+
+    /// <summary>What it has found so far.</summary>
+    public ComparedRows Found { get; private set; } = new(round, Repaired: repaired);
+
+    /// <summary>
+    /// Whether the link has everything that the site had at the start. An earlier page would lack rows.
+    /// </summary>
+    public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(goal, head.Revision);
+
+    /// <summary>Compares the next page. After the last one, it stores the result in the site's row.</summary>
+    /// <param name="own">This site.</param>
+    /// <param name="site">The site's row, with the position up to which its changes are here.</param>
+    /// <param name="head">The site's latest head.</param>
+    /// <param name="tables">The tables that the link follows.</param>
+    /// <param name="ask">Requests a page from the site.</param>
+    /// <param name="stop">Cancels the step.</param>
+    /// <returns>Whether the comparison has ended.</returns>
+    public async Task<bool> StepAsync(
+        OwnSite own, SiteRow site, PageHead head, List<LinkedTable> tables, Func<string, Task<SitePage>> ask,
+        CancellationToken stop)
+    {
+        var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Here.Name));
+        if (table is null)
+        {
+            Found = Found with { Skipped = SkippedTables.Find(local, own, head, tables) };
+            _ = await local.ApplyAsync(site with { Compared = Found with { Ended = local.Now } }, default, [], stop);
+            return true;
+        }
+
+        (_table, _after) = (table.Copy, table.Copy == _table ? _after : []);
+        var query = TableTransfer.QueryOf(table.Here.Name, site.Position, _after);
+        // Compare hashes first, and fetch the rows only if they differ.
+        var page = site.Format >= PageFormats.Second ? await ask($"{query}&digest=true") : null;
+        var same = page is null ? null : CountIfSame(own, site, table.Here, page.Head);
+        page = same is null ? await ask(query) : page!;
+        if (page.Head.Next == 0 || page.Head.Site.Id != site.Id)
+        {
+            // The site has lost that history or has a new id. The link handles that.
+            return false;
+        }
+
+        _forgotten = _after.Length == 0 ? HeardChanges.ForgottenOf(local, table.Here, page.Head) : _forgotten;
+        if (same is { } count)
+        {
+            Found = Found with { Rows = Found.Rows + count };
+        }
+        else
+        {
+            site = await RepairAsync(site, table.Here, page, stop);
+        }
+
+        if (page.Head.After is { } after && !SharedChanges.IsAmongLost(after))
+        {
+            _after = after;
+            return false;
+        }
+
+        if (_forgotten is { } forgotten)
+        {
+            var last = new ChangeParts(MostBytes);
+            last.Add(forgotten);
+            _ = await local.ApplyAsync(site, last.Rest, [table.Here], stop);
+        }
+
+        _ = _done.Add(table.Here.Name);
+        _table = null;
+        return false;
+    }
+
+    /// <summary>
+    /// The number of rows in the page, if this site would send exactly the same page; otherwise null.
+    /// </summary>
+    private int? CountIfSame(OwnSite own, SiteRow site, Table table, PageHead theirs)
+    {
+        using var rows = local.Store.Read();
+        var changes = new SharedChanges(rows, local.Definitions, own, site, site.Id, local.Consensus.Clock)
+        { Format = site.Format };
+        return changes.Copy(table.Name, rows.Position.Revision, _after, withLost: false) is { } mine
+            && mine.ToDigest().Head.Digest == theirs.Digest
+            && mine.Head.After.AsSpan().SequenceEqual(theirs.After)
+            ? SiteChange.ReadAll(mine.Changes).Count()
+            : null;
+    }
+
+    private async Task<SiteRow> RepairAsync(SiteRow site, Table table, SitePage page, CancellationToken stop)
+    {
+        var (parts, lacking, count) = (new ChangeParts(MostBytes), new List<SharedRecord>(), 0);
+        using (var rows = local.Store.Read())
+        {
+            // Each site drops lost versions on its own schedule, so they don't count as differences.
+            var told = HeardChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
+            foreach (var change in told)
+            {
+                var record = HeardChanges.CheckCopied(change, table, local.Now, rows);
+                count++;
+                if (HeardChanges.IsNew(rows, table, change.Kind, record))
+                {
+                    if (!HeardChanges.LacksOnlyDeadline(rows, table, record))
+                    {
+                        lacking.Add(record);
+                    }
+
+                    parts.Add(rows, change, record);
+                    parts.MayCut();
+                }
+            }
+        }
+
+        parts.Cut();
+        site = await parts.ApplyFullAsync(local, site, [table], stop);
+        using var merged = local.Store.Read();
+        var left = lacking.Count(record => HeardChanges.IsNew(merged, table, SiteChangeKind.Row, record));
+        Found = Found with
+        {
+            Rows = Found.Rows + count,
+            Repaired = Found.Repaired + lacking.Count - left,
+            Left = Found.Left + left,
+        };
+        return site;
+    }
+}

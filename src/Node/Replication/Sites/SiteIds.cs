@@ -1,0 +1,36 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Generates and formats origins: the ids with which a site stamps its writes to shared rows. The upper half is a hash
+/// of the site's name, and the lower half is random. So a site never uses an origin twice, and versions from before a
+/// restore still map to its name.
+/// </summary>
+internal static class SiteIds
+{
+    /// <summary>A flag in a base origin. No version ever sets this bit in the random half.</summary>
+    private const ulong WithRows = 1UL << 31;
+
+    /// <summary>
+    /// Generates a base origin: the id of a new sharing of a table, which also stamps the rows that the table already
+    /// has. It tells all sites whether there were any.
+    /// </summary>
+    public static ulong NewBase(string site, bool hasRows) => New(site) | (hasRows ? WithRows : 0);
+
+    /// <summary>
+    /// Whether the sharing with this base origin started with rows. Versions before 0.4.0 don't record that.
+    /// </summary>
+    public static bool BeganWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
+
+    public static ulong New(string site) =>
+        (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);
+
+    public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
+
+    /// <summary>Reads 16 hexadecimal digits; null for any other text.</summary>
+    public static ulong? Read(string? text) =>
+        text is { Length: 16 } && ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
+}

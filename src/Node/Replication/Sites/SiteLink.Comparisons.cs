@@ -1,0 +1,81 @@
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <content>Schedules the comparisons of both sites' rows, one step between two pages of changes.</content>
+internal sealed partial class SiteLink
+{
+    private SiteComparison? _comparison;
+    private (long Ended, TimeSpan Took) _lastPage;
+
+    /// <summary>How long after one comparison the next starts.</summary>
+    public TimeSpan ComparisonPeriod { get; init; } = TimeSpan.FromHours(6);
+
+    /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
+    public Func<long> AskedRound { get; init; } = static () => 0;
+
+    private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
+    {
+        var (own, site) = Read();
+        var done = site.Compared ?? new ComparedRows(0);
+        var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - done.Ended));
+        var isDue = followed.Count > 0 && age >= ComparisonPeriod;
+        var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(AskedRound(), isDue ? done.Round + 1 : 0));
+        if (round == done.Round || head.Next - 1 < site.Position)
+        {
+            return;
+        }
+
+        site = site with { Position = head.Next - 1, Mark = head.Last };
+        if (round > site.Round)
+        {
+            // The other site learns the number from this row, and compares too.
+            _ = await local.ApplyAsync(site with { Round = round }, default, [], stop);
+            _isAtRest = false;
+            return;
+        }
+
+        if (_comparison is null || _comparison.Found.Round != round)
+        {
+            _comparison = new SiteComparison(local, round, _comparison?.Found.Repaired ?? 0, head.Revision);
+        }
+
+        if (State.Copying is not null || !_comparison.IsReady(site, head))
+        {
+            return;
+        }
+
+        // A comparison uses at most half of the link's time.
+        if (local.Time.GetElapsedTime(_lastPage.Ended) < _lastPage.Took)
+        {
+            return;
+        }
+
+        var begun = local.Time.GetTimestamp();
+        var hasEnded = await _comparison.StepAsync(
+            own, site, head, followed, query => AskAsync(own, site, query, stop), stop);
+        _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(begun));
+        if (hasEnded && _comparison.Found is var found && found.Repaired + found.Left > 0)
+        {
+            LogDiffered(log, name, found.Repaired, found.Left);
+        }
+
+        if (hasEnded && _comparison.Found.Skipped is { First: [var first, ..] } skipped)
+        {
+            LogSkipped(log, name, skipped.Count, first.Table, first.Why);
+        }
+
+        _comparison = hasEnded ? null : _comparison;
+        State = State with { Comparing = _comparison?.Found };
+    }
+
+    [LoggerMessage(
+        2321,
+        LogLevel.Warning,
+        "rows differed from those of the site {Site}: {Repaired} were repaired, and {Left} still differ")]
+    private static partial void LogDiffered(ILogger log, string site, long repaired, long left);
+
+    [LoggerMessage(
+        2322,
+        LogLevel.Warning,
+        "the comparison with the site {Site} left out {Count} of the tables, first {Table}: {Why}")]
+    private static partial void LogSkipped(ILogger log, string site, int count, string table, string why);
+}

@@ -1,0 +1,169 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.IO.Hashing;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// One response of a site to another site that pulls its changes: a head with its state, and a list of changes.
+/// <code>
+/// page = format:u8, head length:u32 (little-endian), head as JSON, changes (to the end)
+/// </code>
+/// </summary>
+/// <param name="Head">The state of the responding site.</param>
+/// <param name="Changes">A list of <see cref="SiteChange"/>.</param>
+internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
+{
+    public const string ContentType = "application/vnd.raftcluster.site-changes";
+
+    private const int Prefix = 1 + 4;
+
+    /// <summary>
+    /// One of <see cref="PageFormats"/>. A link stalls at a page that is newer than its site accepts.
+    /// </summary>
+    public byte Format { get; init; } = PageFormats.First;
+
+    public byte[] ToArray()
+    {
+        var head = JsonSerializer.SerializeToUtf8Bytes(Head, SiteJson.Default.PageHead);
+        byte[] page = [Format, 0, 0, 0, 0, .. head, .. Changes.Span];
+        BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(1), head.Length);
+        return page;
+    }
+
+    /// <summary>The offset of the changes in a page that starts with these bytes.</summary>
+    public static long StartOfChanges(ReadOnlySpan<byte> page) =>
+        page.Length < Prefix ? Prefix : Prefix + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
+
+    /// <summary>The same page with a hash in place of its changes.</summary>
+    public SitePage ToDigest() =>
+        this with { Head = Head with { Digest = XxHash3.HashToUInt64(Changes.Span) }, Changes = default };
+
+    /// <param name="page">The bytes.</param>
+    /// <param name="taken">The newest format that this site accepts.</param>
+    /// <exception cref="LinkFault">The page is malformed, or in a newer format.</exception>
+    /// <exception cref="JsonException">Its head can't be read.</exception>
+    public static SitePage Read(ReadOnlyMemory<byte> page, byte taken = PageFormats.Third)
+    {
+        if (page.Span is [var format, ..] && format > taken)
+        {
+            throw new LinkFault(
+                LinkReason.Version,
+                $"it sends changes in format {format}, and this site reads format {taken}: upgrade all nodes of "
+                + $"this site");
+        }
+
+        var length = page.Length < Prefix ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
+        return length >= 0 && length <= page.Length - Prefix && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
+            ? new SitePage(head, page[(Prefix + length)..]) { Format = page.Span[0] }
+            : throw new LinkFault(LinkReason.Malformed, "its response is cut short");
+    }
+}
+
+/// <summary>The state of the responding site, all as of one revision.</summary>
+/// <param name="Site">Its name and ids.</param>
+/// <param name="Version">The version of its program.</param>
+/// <param name="Clock">Its clock, in microseconds since 1970.</param>
+/// <param name="Time">The time of its log: none of its later writes has an earlier stamp.</param>
+/// <param name="Revision">Its newest revision.</param>
+/// <param name="Confirmed">The revision of the requesting site up to which it has the changes.</param>
+/// <param name="Tables">The tables that it shares with the requesting site.</param>
+/// <param name="Next">The revision to request next; 0 if its history does not reach back to the requested one.</param>
+/// <param name="Moved">
+/// Whether the revisions before that contain more than link positions. If sites stored positions for those alone, they
+/// would never stop.
+/// </param>
+/// <param name="After">The position after which a table copy continues; null at its end.</param>
+internal sealed record PageHead(
+    OwnSite Site, string Version, long Clock, long Time, long Revision, long Confirmed,
+    ImmutableArray<ToldTable> Tables, long Next = 0, bool Moved = false, byte[]? After = null)
+{
+    /// <summary>Its transaction before the first requested one; null if not reported.</summary>
+    public HistoryMark? Before { get; init; }
+
+    /// <summary>Its transaction before <see cref="Next"/>; null if not reported.</summary>
+    public HistoryMark? Last { get; init; }
+
+    /// <summary>
+    /// The requesting site's transaction at the revision <see cref="Confirmed"/>; null if not reported.
+    /// </summary>
+    public HistoryMark? Mark { get; init; }
+
+    /// <summary>
+    /// Whether the requesting site has used an id that it retired earlier. Null from a site before 0.4.0, which would
+    /// not take a new id for that reason either.
+    /// </summary>
+    public bool? IsIdRetired { get; init; }
+
+    /// <summary>
+    /// The <see cref="StagedParts.Weight"/> of the largest transaction that its disks have space for now; null if not
+    /// reported.
+    /// </summary>
+    public long? MaxWeight { get; init; }
+
+    /// <summary>In the first page of a table: a record with the version vector of its forgotten tombstones.</summary>
+    public byte[]? Forgotten { get; init; }
+
+    /// <summary>A hash of the changes, which are left out then.</summary>
+    public ulong? Digest { get; init; }
+
+    /// <summary>The number of the last comparison that it has started.</summary>
+    public long Round { get; init; }
+
+    /// <summary>What its last comparison found; null for none.</summary>
+    public ComparedRows? Compared { get; init; }
+
+    /// <summary>
+    /// All tables that it shares, but not with the requesting site. So a sharing that is in neither list has ended
+    /// there. Null from a site of 0.2.0, which does not report them.
+    /// </summary>
+    public ImmutableArray<OtherSharing>? Without { get; init; }
+
+    /// <summary>
+    /// The requesting site's tables that it has copied and no longer shares; null for none. A site that had not yet
+    /// copied such a table sees nothing missing in <see cref="Tables"/>, and can only learn of the departure from this.
+    /// </summary>
+    public ImmutableArray<LeftTable>? Left { get; init; }
+
+    /// <summary>
+    /// The id of its list of tables, for <see cref="TableLists"/>; null when the requesting site caches none.
+    /// </summary>
+    public ulong? List { get; init; }
+
+    /// <summary>The tables that have left the list. If it is not null, the head holds only what has changed.</summary>
+    public ImmutableArray<string>? Gone { get; init; }
+}
+
+/// <summary>A table that a site shares, but not with the requesting site, which may not know its name.</summary>
+/// <param name="Base">The id (base origin) of its sharing there.</param>
+/// <param name="Edition">The edition of its definition.</param>
+internal sealed record OtherSharing(ulong Base, long Edition);
+
+/// <summary>A table that a site has left.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Base">The id (base origin) of its sharing at the requesting site.</param>
+internal sealed record LeftTable(string Name, ulong Base);
+
+/// <summary>A shared table, as a site advertises it in each page.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Definition">Its stored definition.</param>
+/// <param name="Revision">The revision of that definition.</param>
+/// <param name="Follows">The base origin of the requesting site's table, once that is copied; otherwise 0.</param>
+internal sealed record ToldTable(string Name, string Definition, long Revision, ulong Follows)
+{
+    private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
+
+    /// <summary>The text of its <see cref="TableLineage"/>; null when it has none.</summary>
+    public string? Lineage { get; init; }
+
+    /// <summary>
+    /// A definition in the form that is sent to other sites. Every page needs all of them, so each is cached.
+    /// </summary>
+    public static string TextOf(TableDefinition definition) => _texts.GetValue(definition, static told =>
+        Encoding.UTF8.GetString(DefinitionWriter.Stored(told with { Sharing = told.Sharing with { IsHeld = false } })));
+}

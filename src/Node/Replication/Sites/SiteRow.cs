@@ -1,0 +1,228 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Another site (a cluster that shares tables with this one), as stored in its row in <c>$sites</c>: its addresses, and
+/// how far the link has replicated it.
+/// </summary>
+/// <param name="Urls">The HTTP APIs of its nodes.</param>
+/// <param name="Position">The revision of that cluster up to which its changes are here.</param>
+/// <param name="Copied">The tables whose initial copy is complete. Only their changes are followed.</param>
+/// <param name="Id">The id that its writes are stamped with; 0 before its first response.</param>
+/// <param name="Lineage">Its first id, which a restore keeps; 0 before its first response.</param>
+/// <param name="Confirmed">The revision of this cluster up to which it has confirmed the changes.</param>
+/// <param name="Format">The newest page format that it accepts, as it last reported.</param>
+internal sealed record SiteRow(
+    ImmutableArray<Uri> Urls,
+    long Position,
+    ImmutableArray<CopiedTable> Copied,
+    ulong Id = 0,
+    ulong Lineage = 0,
+    long Confirmed = 0,
+    byte Format = PageFormats.First)
+{
+    private const int MaximumFormerIds = 16;
+
+    /// <summary>Its transaction at <see cref="Position"/>; null if it has not reported it.</summary>
+    public HistoryMark? Mark { get; init; }
+
+    /// <summary>The number of the last comparison with it that has started.</summary>
+    public long Round { get; init; }
+
+    /// <summary>What the last comparison with it found; null for none.</summary>
+    public ComparedRows? Compared { get; init; }
+
+    /// <summary>
+    /// Its most recent ids before <see cref="Id"/>; null for none. Only a site that was rolled back uses one again.
+    /// </summary>
+    public ImmutableArray<ulong>? FormerIds { get; init; }
+
+    /// <summary>
+    /// When it last turned out to have compacted changes that were missing here, while shared rows had deadlines; null
+    /// for never, or once an operator has named this site.
+    /// </summary>
+    public long? GapTime { get; init; }
+
+    /// <summary>Whether this cluster was restored, and no operator has permitted it to talk to that site yet.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsSuspended { get; init; }
+
+    /// <summary>Its name: the row's key.</summary>
+    [JsonIgnore]
+    public string Name { get; set; } = "";
+
+    /// <summary>The row's revision; 0 for a new site.</summary>
+    [JsonIgnore]
+    public long Revision { get; set; }
+
+    /// <summary>
+    /// Whether <see cref="Copied"/> is stored in a separate row. Every page writes the site's row, but seldom changes
+    /// that list.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsCopiedApart { get; set; }
+
+    /// <summary>The oldest entry format whose readers understand its row.</summary>
+    [JsonIgnore]
+    public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfLeaderless;
+
+    /// <summary>The separately stored list, as it was read.</summary>
+    private ImmutableArray<CopiedTable> Stored { get; init; } = [];
+
+    /// <summary>The key of the row with the separate list. It is no valid site name.</summary>
+    public static byte[] KeyOfCopied(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
+
+    /// <summary>Reads all sites.</summary>
+    /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>
+    public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows) => (
+        OwnSite.Read(rows),
+        [.. rows.Range(SystemTables.Sites, KeyRange.All, rows.Position.Revision).Where(
+            static row => row.Key.Span[0] != '$').Select(row => Of(rows, row))]);
+
+    /// <summary>Reads one; null when there is none.</summary>
+    public static SiteRow? Read(IRowReader rows, string name) =>
+        rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row
+            ? Of(rows, row)
+            : null;
+
+    /// <summary>Whether the site has retired an id.</summary>
+    public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;
+
+    /// <summary>Returns a copy with the site's current id, and remembers the former one.</summary>
+    public SiteRow WithId(ulong id) => Id == 0 || Id == id
+        ? this with { Id = id }
+        : this with { Id = id, FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)] };
+
+    /// <summary>Writes its row. A separately stored list stays as it is.</summary>
+    public Operation ToPut() => new Operation.Put(
+        SystemTables.Sites,
+        Encoding.UTF8.GetBytes(Name),
+        JsonSerializer.SerializeToUtf8Bytes(IsCopiedApart ? this with { Copied = [] } : this, SiteJson.Default.SiteRow),
+        SystemTables.ContentType);
+
+    /// <summary>Writes its row, and the separate list if that has changed.</summary>
+    /// <returns>The site as it is stored then, and the writes.</returns>
+    public (SiteRow Site, Operation[] Puts) ToPuts(bool isApart)
+    {
+        if (!isApart || (IsCopiedApart && Copied.SequenceEqual(Stored)))
+        {
+            return (this, [ToPut()]);
+        }
+
+        var (site, list) = (this with { IsCopiedApart = true, Stored = Copied },
+            JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables));
+        return (site,
+            [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfCopied(Name), list, SystemTables.ContentType)]);
+    }
+
+    /// <summary>
+    /// The condition that neither another leader nor an operator has written the row since it was read.
+    /// </summary>
+    public Condition Unchanged() => Condition.OnNumber(SystemTables.Sites, Encoding.UTF8.GetBytes(Name), ConditionSubject.Revision, Comparison.Equal, Revision);
+
+    private static SiteRow Of(IRowReader rows, Row row)
+    {
+        var site = JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.SiteRow)! with
+        {
+            Name = Encoding.UTF8.GetString(row.Key.Span),
+            Revision = row.Revision,
+        };
+        if (!site.IsCopiedApart
+            || rows.Get(SystemTables.Sites, KeyOfCopied(site.Name), rows.Position.Revision) is not { } list)
+        {
+            return site;
+        }
+
+        var copied = JsonSerializer.Deserialize(list.Value.Span, SiteJson.Default.CopiedTables);
+        return site with { Copied = copied, Stored = copied };
+    }
+}
+
+/// <summary>
+/// Records that a table's initial copy from a site is complete. It becomes invalid when either side starts a new
+/// sharing of the table.
+/// </summary>
+/// <param name="Table">Its name.</param>
+/// <param name="Here">
+/// The id (base origin) of its sharing in this cluster; 0 if the table is no longer followed.
+/// </param>
+/// <param name="There">The id of its sharing at the other site.</param>
+/// <param name="Silent">
+/// The value of <paramref name="Here"/> when the site stopped advertising the table without a reason; otherwise 0.
+/// </param>
+internal sealed record CopiedTable(
+    string Table, ulong Here, ulong There,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0);
+
+/// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Id">The id that its writes are stamped with.</param>
+/// <param name="Lineage">
+/// Its first id, which distinguishes a restored site from another cluster of the same name.
+/// </param>
+/// <param name="Cluster">
+/// The id of the cluster that generated <paramref name="Id"/>. A restored cluster has another one, and generates a new
+/// site id.
+/// </param>
+/// <param name="Format">The newest page format that it accepts.</param>
+internal sealed record OwnSite(
+    string Name,
+    ulong Id,
+    ulong Lineage = 0,
+    ulong Cluster = 0,
+    byte Format = PageFormats.First)
+{
+    /// <summary>The version of the rules by which its entries are applied; null for the first.</summary>
+    /// <remarks>From 2 on expiry belongs to versions, and from 3 on a client's lease does too.</remarks>
+    public int? Rules { get; init; }
+
+    /// <summary>The <see cref="SpareOrigin"/> that stamps its writes instead of its id; null for none.</summary>
+    public ulong? Origin { get; init; }
+
+    /// <summary>
+    /// When it last detected that it was rolled back; null for never, or once an operator has named it.
+    /// </summary>
+    public long? SetBackTime { get; init; }
+
+    /// <summary>The key of its row. It is no valid site name.</summary>
+    public static ReadOnlySpan<byte> Key => "$own"u8;
+
+    /// <summary>Reads it; null while this cluster has no name.</summary>
+    public static OwnSite? Read(IRowReader rows) =>
+        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite) : null;
+
+    /// <summary>
+    /// The identity that a cluster should have under a name: the current one, unless it is new, renamed or restored.
+    /// </summary>
+    public static OwnSite For(string name, ulong cluster, OwnSite? known)
+    {
+        var id = SiteIds.New(name);
+#if CHAOS
+        id = Mutant.Is(SiteMutants.KeepOldId) ? known?.Id ?? id : id;
+#endif
+        if (known?.Name != name)
+        {
+            return new OwnSite(name, id, id, cluster);
+        }
+
+        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
+    }
+
+    /// <summary>Writes its row, unless that was written since a read view was taken.</summary>
+    public Transaction ToReplace(IRowReader rows)
+    {
+        var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;
+        var unchanged = Condition.OnNumber(
+            SystemTables.Sites, Key.ToArray(), ConditionSubject.Revision, Comparison.Equal, revision);
+        return new Transaction([], [unchanged], [ToPut()], []);
+    }
+
+    /// <summary>Writes its row.</summary>
+    public Operation ToPut() =>
+        new Operation.Put(SystemTables.Sites, Key.ToArray(), JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.OwnSite), SystemTables.ContentType);
+}

@@ -1,0 +1,127 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>A risk to the rows of shared tables that does not stop any link.</summary>
+/// <param name="Kind">The risk as a code, for metrics.</param>
+/// <param name="Site">The site that causes it.</param>
+/// <param name="Text">The risk, and what to do.</param>
+internal sealed record SiteWarning(string Kind, string Site, string Text);
+
+/// <summary>
+/// Finds the risks to shared tables that only an operator can resolve or judge: an old version, a history that is ahead
+/// of its clock, a rollback, and a gap in replication.
+/// </summary>
+/// <param name="local">This cluster.</param>
+/// <param name="linkOf">The state of the link to a site; null for none.</param>
+/// <param name="period">How long it warns of a past event that is not dismissed.</param>
+/// <param name="log">Where a new risk is logged.</param>
+internal sealed partial class SiteWarnings(
+    LocalSite local, Func<string, LinkState?> linkOf, TimeSpan period, ILogger log)
+{
+    private const string OldVersion = "old-version";
+    private const string HistoryAhead = "history-ahead";
+    private const string SetBack = "set-back";
+    private const string Gap = "gap";
+
+    private HashSet<(string Kind, string Site)> _logged = [];
+
+    /// <summary>The kinds of risks that another site can have.</summary>
+    public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap];
+
+    /// <summary>Finds all risks.</summary>
+    public List<SiteWarning> Find(IRowReader rows)
+    {
+        var (own, others) = SiteRow.ReadAll(rows);
+        var sharing = others.Where(static site => !site.Copied.IsEmpty).ToList();
+        var found = new List<SiteWarning>();
+        if (own is null || others.IsEmpty)
+        {
+            return found;
+        }
+
+        if (ShowRecent(own.SetBackTime) is { } noticed)
+        {
+            found.Add(OfSetBack(own.Name, noticed));
+        }
+
+        foreach (var site in others)
+        {
+            if (ShowRecent(site.GapTime) is { } time)
+            {
+                found.Add(OfGap(own.Name, site.Name, time));
+            }
+        }
+
+        if (sharing.Count > 0)
+        {
+            found.AddRange(OfSite(own.Name, own.Format, TimeSpan.FromMicroseconds(rows.Position.Time - local.Now)));
+        }
+
+        foreach (var site in sharing)
+        {
+            found.AddRange(OfSite(site.Name, site.Format, linkOf(site.Name)?.HistoryAhead ?? TimeSpan.Zero));
+        }
+
+        return found;
+    }
+
+    /// <summary>Logs the risks that have appeared since the last call.</summary>
+    public void LogNew()
+    {
+        using var rows = local.Store.Read();
+        var found = Find(rows);
+        foreach (var warning in found.Where(one => !_logged.Contains((one.Kind, one.Site))))
+        {
+            LogWarning(log, warning.Text);
+        }
+
+        _logged = [.. found.Select(static one => (one.Kind, one.Site))];
+    }
+
+    private static IEnumerable<SiteWarning> OfSite(string site, byte format, TimeSpan historyAhead)
+    {
+        if (format < PageFormats.Third)
+        {
+            yield return new SiteWarning(
+                OldVersion,
+                site,
+                $"the site {site} is below state version 6, so deleted rows can return and writes can be lost if it is "
+                + "rolled back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there");
+        }
+
+        if (historyAhead > HeardChanges.MostAhead)
+        {
+            yield return new SiteWarning(
+                HistoryAhead,
+                site,
+                $"the history of the site {site} is {(long)historyAhead.TotalSeconds} s ahead of its clock, so for as "
+                + "long its writes win all conflicts. 'raftctl conflict list' shows the versions that lost");
+        }
+    }
+
+    private static SiteWarning OfSetBack(string own, string time) => new(
+        SetBack,
+        own,
+        $"the site {own} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
+        + "If its processes were rolled back too, or it is below state version 6, its new writes may have replaced lost "
+        + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
+        + $"'raftctl site name {own}'");
+
+    private static SiteWarning OfGap(string own, string site, string time) => new(
+        Gap,
+        site,
+        $"the site {site} had dropped changes that were missing here at {time}. If a row with a ttl was changed and "
+        + "expired there while this site kept it alive, that change is lost, and the row may be gone. To dismiss "
+        + $"this, run 'raftctl site name {own}'");
+
+    /// <summary>The time of an event as text; null for none, or when it is long past.</summary>
+    private string? ShowRecent(long? time) => time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
+        ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
+        : null;
+
+    [LoggerMessage(2324, LogLevel.Warning, "{Warning}")]
+    private static partial void LogWarning(ILogger log, string warning);
+}

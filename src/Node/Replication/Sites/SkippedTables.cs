@@ -1,0 +1,44 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>The tables that one of two sites shares with the other, and that a comparison had to leave out.</summary>
+/// <param name="Count">How many there are.</param>
+/// <param name="First">
+/// The first ones by name. Every page between the sites repeats them, so only a few are listed.
+/// </param>
+internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> First)
+{
+    private const int MostNamed = 10;
+
+    /// <summary>Finds them; null when there is none.</summary>
+    /// <param name="local">This cluster.</param>
+    /// <param name="own">This site.</param>
+    /// <param name="head">The other site's latest head.</param>
+    /// <param name="compared">The tables that were compared.</param>
+    public static SkippedTables? Find(LocalSite local, OwnSite own, PageHead head, List<LinkedTable> compared)
+    {
+        using var rows = local.Store.Read();
+        var here = SharedChanges.Tables(rows, local.Definitions)
+            .Where(table => table.Definition.Sites.Contains(head.Site.Name))
+            .Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
+        var there = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
+        var names = here.Union(there).Except(compared.Select(static table => table.Here.Name))
+            .Order(StringComparer.Ordinal).ToList();
+        return names.Count == 0
+            ? null
+            : new(names.Count, [.. names.Take(MostNamed).Select(name => new SkippedTable(name, Why(name)))]);
+
+        string Why(string table) => (here.Contains(table), there.Contains(table)) switch
+        {
+            (true, true) => "the sites do not agree on its definition",
+            (true, false) => $"only {own.Name} shares it",
+            _ => $"only {head.Site.Name} shares it",
+        };
+    }
+}
+
+/// <summary>A table that a comparison left out.</summary>
+/// <param name="Table">Its name.</param>
+/// <param name="Why">The reason, worded so that it is true at both sites.</param>
+internal sealed record SkippedTable(string Table, string Why);

@@ -1,0 +1,108 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Makes this site stamp its writes with a spare origin (writer id), from a restart of the complete cluster until it
+/// has caught up with all other sites.
+/// </summary>
+/// <remarks>
+/// A stamp claims to supersede all earlier writes of its origin. A starting cluster can't tell whether its folders were
+/// rolled back, and under its usual origin it would replace the writes that it has lost without a conflict.
+/// </remarks>
+/// <param name="local">This cluster.</param>
+internal sealed class SpareOrigin(LocalSite local)
+{
+    /// <summary>Each origin stays in the version vectors of its rows, so a site uses only this many.</summary>
+    private const int MaximumSpares = 63;
+
+    private readonly TaskCompletionSource _safe = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly long _startTime = local.Now;
+    private readonly long _startRevision = local.Store.Applied.Revision;
+
+    /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
+    public Task Decided => _safe.Task;
+
+    /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
+    public bool IsSafe()
+    {
+        if (Decided.IsCompleted || local.Consensus.StateVersion < EntryFormats.OfSpareOrigin)
+        {
+            return true;
+        }
+
+        using var rows = local.Store.Read();
+        if (local.Consensus.LedTerm == 0 && HasClusterContinued(rows))
+        {
+            _ = _safe.TrySetResult();
+            return true;
+        }
+
+        return rows.SizeOf(SystemTables.Sites).Rows == 0;
+    }
+
+    /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
+    public async Task TakeAsync(CancellationToken stop)
+    {
+        if (Decided.IsCompleted)
+        {
+            return;
+        }
+
+        if (local.Consensus.StateVersion >= EntryFormats.OfSpareOrigin)
+        {
+            // The rows on disk may be from before the links were added.
+            await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
+            if (FindTaking() is { } taking)
+            {
+                await local.WriteOriginAsync(taking, stop);
+            }
+        }
+
+        _ = _safe.TrySetResult();
+    }
+
+    /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
+    /// <param name="settled">The last head from a site up to which all its changes have arrived; null for none.</param>
+    /// <param name="stop">Cancels the wait.</param>
+    public async Task ReleaseAsync(Func<string, PageHead?> settled, CancellationToken stop)
+    {
+        Transaction release;
+        using (var rows = local.Store.Read())
+        {
+            if (OwnSite.Read(rows) is not { Origin: not null } own
+                || SiteRow.ReadAll(rows).Others.Any(site => settled(site.Name) is null))
+            {
+                return;
+            }
+
+            release = (own with { Origin = null }).ToReplace(rows);
+        }
+
+        await local.WriteOriginAsync(release, stop);
+    }
+
+    private Transaction? FindTaking()
+    {
+        using var rows = local.Store.Read();
+        var (own, others) = SiteRow.ReadAll(rows);
+        if (own is null || others.IsEmpty || HasClusterContinued(rows))
+        {
+            return null;
+        }
+
+        ulong spare;
+        do
+        {
+            spare = own.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
+        }
+        while (spare == own.Origin);
+        Invariant.Holds(spare != own.Id && spare >> 32 == own.Id >> 32, "a spare origin is another one of this site");
+        return (own with { Origin = spare }).ToReplace(rows);
+    }
+
+    /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>
+    private bool HasClusterContinued(IRowReader rows) => rows.Position.Revision > _startRevision
+        && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;
+}

@@ -1,0 +1,81 @@
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Delta-encodes the list of tables in page heads, so that idle tables cost no bytes. Both the sender and the receiver
+/// cache the last list for each site, and a head then carries only what has changed. If they have cached different
+/// lists, it carries all tables.
+/// </summary>
+internal sealed class TableLists
+{
+    private readonly ConcurrentDictionary<string, TableList> _last = new(StringComparer.Ordinal);
+
+    /// <summary>The last list of a site; null for none.</summary>
+    public TableList? Of(string site) => _last.GetValueOrDefault(site);
+
+    /// <summary>On the sender: removes from a head what the requesting site already has.</summary>
+    /// <param name="site">The requesting site.</param>
+    /// <param name="known">The id of the list that it has.</param>
+    /// <param name="head">The complete head.</param>
+    public PageHead Shorten(string site, ulong known, PageHead head)
+    {
+        var (last, without) = (Of(site), head.Without ?? []);
+        var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
+        var list = hasSameWithout && last!.Tables.SequenceEqual(head.Tables)
+            ? last
+            : _last[site] = new TableList(SiteIds.New(site), head.Tables, without);
+        if (last?.Id != known)
+        {
+            return head with { List = list.Id };
+        }
+
+        return list.Id == known ? head with { List = list.Id, Tables = [], Gone = [], Without = null } : head with
+        {
+            List = list.Id,
+            Tables = [.. head.Tables.Except(last.Tables)],
+            Gone = [.. last.Tables.Select(static table => table.Name).Except(
+                head.Tables.Select(static table => table.Name))],
+            Without = hasSameWithout ? null : without,
+        };
+    }
+
+    /// <summary>On the receiver: restores what a head leaves out.</summary>
+    /// <param name="site">The responding site.</param>
+    /// <param name="known">The list whose id was sent in the request; null for none.</param>
+    /// <param name="head">The head as it was received.</param>
+    /// <exception cref="LinkFault">The head is a delta, but no list is cached.</exception>
+    public PageHead Complete(string site, TableList? known, PageHead head)
+    {
+        if (head.Gone is { } gone)
+        {
+            var before = known
+                ?? throw new LinkFault(LinkReason.Malformed, "it sends changes of a list of tables that it never sent");
+            var replaced = gone.Concat(head.Tables.Select(static table => table.Name)).ToHashSet(
+                StringComparer.Ordinal);
+            var tables = before.Tables.Where(table => !replaced.Contains(table.Name)).Concat(head.Tables);
+            head = head with
+            {
+                Tables = replaced.Count == 0
+                    ? before.Tables
+                    : [.. tables.OrderBy(static table => table.Name, StringComparer.Ordinal)],
+                Without = head.Without ?? before.Without,
+                Gone = null,
+            };
+        }
+
+        if (head.List is { } id)
+        {
+            _last[site] = new TableList(id, head.Tables, head.Without ?? []);
+        }
+
+        return head;
+    }
+}
+
+/// <summary>The part of a head that describes tables.</summary>
+/// <param name="Id">Distinguishes it from the other lists of its site.</param>
+/// <param name="Tables">The head's <see cref="PageHead.Tables"/>.</param>
+/// <param name="Without">Its <see cref="PageHead.Without"/>.</param>
+internal sealed record TableList(ulong Id, ImmutableArray<ToldTable> Tables, ImmutableArray<OtherSharing> Without);

@@ -1,0 +1,272 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// <c>raftcluster-node backup</c>: verifies backups and restores them into data folders, without a running node.
+/// </summary>
+internal static class BackupCommand
+{
+    /// <summary>What <c>--help</c> prints.</summary>
+    public const string Help = """
+        raftcluster-node backup: checks backups and restores them, without a running node
+
+        Usage: raftcluster-node backup verify FILE [INCREMENT …] [--quick] [--scratch FOLDER] [--json]
+               raftcluster-node backup restore FILE [INCREMENT …] --data FOLDER --node ID
+                   [--http URL] [--peer HOST:PORT] [--cluster NAME] [--to-revision N]
+                   [--raise-revision | --keep-revision] [--rows-later] [--json]
+               raftcluster-node backup rows FILE
+
+          verify     reads every byte against its checksums, puts the rows together in a scratch folder, reads each of
+                     them, and compares position and state hash with what the files say; --quick does the first alone
+          restore    does that in a new data folder: the first node of a new cluster, with a new id and the next epoch
+
+        rows prints the rows of tables without a leader, for 'raftctl backup load'. --rows-later leaves those of placed
+        tables out of a restore.
+        FILE is a full backup; increments follow in their order.
+        --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
+        cluster that etcd's clients have used; --keep-revision turns it off.
+        Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
+        """;
+
+    private static readonly string[] _verify = ["--scratch"];
+    private static readonly string[] _restore = ["--data", "--node", "--http", "--peer", "--cluster", "--to-revision"];
+
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>backup</c>.</param>
+    /// <param name="output">Standard output.</param>
+    /// <param name="error">Standard error.</param>
+    /// <returns>One of <see cref="ExitCode"/>.</returns>
+    public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
+    {
+        var verb = words.Length == 0 ? "" : words[0];
+        if (words is ["rows", var file])
+        {
+            return GuardAsync(error, () =>
+            {
+                using var rows = Console.OpenStandardOutput();
+                BackupRows.Print(file, rows);
+                return Task.FromResult(ExitCode.Ok);
+            });
+        }
+
+        var isVerify = verb == "verify";
+        var read = Words.Read(
+            verb is "verify" or "restore" ? words[1..] : words,
+            isVerify ? _verify : _restore,
+            isVerify ? ["--json", "--quick"] : ["--json", "--rows-later", RevisionRaise.Raise, RevisionRaise.Keep],
+            out var fault);
+        if (read.Help)
+        {
+            output.WriteLine(Help);
+            return Task.FromResult(ExitCode.Ok);
+        }
+
+        if (verb is not ("verify" or "restore"))
+        {
+            fault ??= "backup needs verify or restore";
+        }
+        else if (read.Rest.Count == 0)
+        {
+            fault ??= $"backup {verb} needs the file of a backup";
+        }
+
+        BackupRestore? restore = null;
+        fault ??= isVerify ? null : ReadRestore(read, out restore);
+        if (fault is not null)
+        {
+            error.WriteLine($"raftcluster-node: {fault}; see 'raftcluster-node backup --help'");
+            return Task.FromResult(ExitCode.Usage);
+        }
+
+        return GuardAsync(error, () => isVerify
+            ? Task.FromResult(VerifiedBackup.Run(read.Rest, read.Has("--quick"), read["--scratch"], read.Has("--json"), output))
+            : RestoreAsync(restore!, read, output, error));
+    }
+
+    /// <summary>Runs a command, and turns its failure into an error line and an exit code.</summary>
+    public static async Task<int> GuardAsync(TextWriter error, Func<Task<int>> run)
+    {
+        var (code, message) = (0, "");
+        try
+        {
+            return await run().ConfigureAwait(false);
+        }
+        catch (BackupException damaged)
+        {
+            (code, message) = (damaged.ExitCode, damaged.Message);
+        }
+        catch (LogDamageException damaged)
+        {
+            (code, message) = (ExitCode.Corrupt, damaged.Message);
+        }
+        catch (LogFailedException failed)
+        {
+            (code, message) = (failed.ExitCode, failed.Message);
+        }
+        catch (StorageException failed)
+        {
+            (code, message) = (StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+        }
+        catch (DiskException failed)
+        {
+            (code, message) = (LogFaults.CodeOf(failed), failed.Message);
+        }
+        catch (FileNotFoundException missing)
+        {
+            (code, message) = (ExitCode.DataFolder, $"{missing.FileName} is not there");
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            (code, message) = (ExitCode.Disk, failed.Message);
+        }
+
+        error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
+        return code;
+    }
+
+    private static async Task<int> RestoreAsync(BackupRestore restore, Words read, TextWriter output, TextWriter error)
+    {
+        var chain = BackupChain.Read(read.Rest);
+        var (fault, restored) = await restore.RunAsync(chain).ConfigureAwait(false);
+        if (fault is not null)
+        {
+            error.WriteLine($"raftcluster-node: {fault.Message}");
+            return fault.Code;
+        }
+
+        var (position, identity, raisedTo) = restored!;
+        var data = Path.GetFullPath(restore.Data);
+        foreach (var table in restored.Leaderless.Where(table => table.File is null))
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table.Name} has no leader and is empty: none of these backups has rows of it");
+        }
+
+        foreach (var table in restored.Leaderless.Where(table => table.MayLackColumns))
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table.Name} has no leader, so its rows are from after that revision: if a column "
+                + "was dropped in between, later rows show null in it. Leave out the later files to avoid that");
+        }
+
+        foreach (var table in restored.Later)
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
+                + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Files[^1]}'");
+        }
+
+        if (read.Has("--json"))
+        {
+            output.WriteLine(OfflineJson.Write(json =>
+            {
+                json.WriteString("data", data);
+                json.WriteString("node", identity.Node);
+                json.WriteString("cluster", identity.Cluster);
+                json.WriteString("clusterId", identity.ClusterId);
+                json.WriteNumber("epoch", identity.Epoch);
+                OfflineJson.Write(json, position);
+                VerifiedBackup.Write(json, restored.Leaderless);
+                if (raisedTo is { } revision)
+                {
+                    json.WriteNumber("raisedTo", revision);
+                }
+            }));
+            return ExitCode.Ok;
+        }
+
+        output.WriteLine(string.Create(
+            CultureInfo.InvariantCulture,
+            $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"));
+        VerifiedBackup.Say(output, restored.Leaderless);
+        if (raisedTo is { } raised)
+        {
+            output.WriteLine(RevisionRaise.Describe(raised));
+        }
+        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Headers[^1].StateVersion))
+        {
+            output.WriteLine(RevisionRaise.IdsComeAgain);
+        }
+
+        if (raisedTo is null && restore.Raises is null)
+        {
+            output.WriteLine(RevisionRaise.NoEtcdClients);
+        }
+
+        output.WriteLine($"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed");
+        output.WriteLine("cursors of the cluster that was backed up are rejected there");
+        output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} --peer {identity.Peer}");
+        output.WriteLine($"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}");
+        return ExitCode.Ok;
+    }
+
+    private static string? ReadRestore(Words read, out BackupRestore? restore)
+    {
+        restore = null;
+        var (http, peer) = (read["--http"] ?? "http://127.0.0.1:8001", read["--peer"] ?? "127.0.0.1:7001");
+        long? upTo = null;
+        if (read["--to-revision"] is { } text)
+        {
+            if (!long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
+            {
+                return $"--to-revision '{text}' is not a revision";
+            }
+
+            upTo = revision;
+        }
+
+        if (read["--data"] is not { Length: > 0 } data)
+        {
+            return "--data is missing: the folder to make";
+        }
+
+        if (PathText.Doubt(data) is { } doubt)
+        {
+            return $"--data '{PathText.Show(data)}' {doubt}";
+        }
+
+        if (read["--node"] is not { } node || !NodeName.IsValid(node))
+        {
+            return $"--node is missing or no name: {NodeName.Form}";
+        }
+
+        if (read["--cluster"] is { } cluster && !NodeName.IsValid(cluster))
+        {
+            return $"--cluster '{cluster}' is not a valid name: {NodeName.Form}";
+        }
+
+        if (Addresses.ReadUrl(http, out var url) is { } wrongUrl)
+        {
+            return $"--http '{http}' {wrongUrl}";
+        }
+
+        if (Addresses.ReadPeer(peer, out PeerAddress endPoint) is { } wrongPeer)
+        {
+            return $"--peer '{peer}' {wrongPeer}";
+        }
+
+        if (RevisionRaise.Read(read, out var raises) is { } both)
+        {
+            return both;
+        }
+
+        if (read.Has("--rows-later") && upTo is not null)
+        {
+            return "--rows-later does not go with --to-revision: leave out the later files instead";
+        }
+
+        restore = new BackupRestore(
+            data, node, Addresses.Show(url), endPoint.ToString(), read["--cluster"], upTo)
+        { Raises = raises, RowsLater = read.Has("--rows-later") };
+        return null;
+    }
+}

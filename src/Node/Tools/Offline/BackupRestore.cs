@@ -1,0 +1,213 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// Restores backups into a data folder, which becomes the first node of a new cluster, in a new epoch of the history.
+/// </summary>
+/// <param name="Data">The folder, which must be empty or not exist.</param>
+/// <param name="Node">The node's id.</param>
+/// <param name="Http">The address of the node's HTTP API.</param>
+/// <param name="Peer">The address at which the node listens for other nodes.</param>
+/// <param name="Cluster">The cluster's name; null for that of the backup.</param>
+/// <param name="UpTo">The revision to stop at; null for the last one there is.</param>
+internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster, long? UpTo)
+{
+    /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
+    public bool? Raises { get; init; }
+
+    /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
+    public bool RowsLater { get; init; }
+
+    /// <summary>Runs the restore.</summary>
+    /// <param name="chain">The backups.</param>
+    /// <returns>The result, or why the restore failed.</returns>
+    /// <exception cref="BackupException">A backup is damaged; the partial restore was removed.</exception>
+    /// <exception cref="StorageException">The disk failed; the partial restore was removed.</exception>
+    /// <exception cref="IOException">The disk failed; the partial restore was removed.</exception>
+    /// <exception cref="LogFailedException">The disk failed; the partial restore was removed.</exception>
+    public async Task<(StartFault? Fault, Restored? Restored)> RunAsync(BackupChain chain)
+    {
+        var data = Path.GetFullPath(Data);
+        if (File.Exists(data))
+        {
+            return (new StartFault(ExitCode.DataFolder, $"{data} is a file"), null);
+        }
+
+        var isThere = Directory.Exists(data);
+        if (isThere && Directory.EnumerateFileSystemEntries(data).Any())
+        {
+            return (new StartFault(ExitCode.DataFolder, $"{data} is not empty: a restore overwrites nothing; name a new folder"), null);
+        }
+
+        if (DataFolder.Open(data, out var folder) is { } fault)
+        {
+            return (fault, null);
+        }
+
+        var isDone = false;
+        try
+        {
+            using (folder)
+            {
+                var restored = await MakeAsync(chain, folder!).ConfigureAwait(false);
+                new CopyLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
+                using var audit = AuditLog.Of(data, Node);
+                await audit.NoteAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
+                fault = folder!.Claim(restored.Identity, StatedOptions.All);
+                isDone = fault is null;
+                return (fault, restored);
+            }
+        }
+        finally
+        {
+            if (!isDone)
+            {
+                Clear(data, isThere);
+            }
+        }
+    }
+
+    private async Task<Restored> MakeAsync(BackupChain chain, DataFolder folder)
+    {
+        var disk = LocalDisk.Instance;
+        var last = chain.Headers[^1];
+
+        // Create the log folder first. A node rejects a data folder that has a log folder but no identity, so it can't
+        // start on what a crash leaves from here on.
+        var log = Path.Combine(folder.Path, LogFolder.Name);
+        disk.CreateFolder(log);
+        chain.SkipsCopies = RowsLater;
+        var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
+        var later = RowsLater
+            ? RestoredCopies.LeavePlacedOut(chain, Path.Combine(folder.Path, StorePointer.First.Folder))
+            : [];
+        if (later.Length > 0)
+        {
+            DurableFile.Replace(
+                Path.Combine(folder.Path, OwnCopy.RowsLaterName), BitConverter.GetBytes(last.CreatedAt.UtcTicks));
+        }
+
+        var tables = RestoredCopies.Gather(chain, Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
+        var copies = Path.Combine(folder.Path, StorePointer.First.Folder, CopiesFile.Name);
+        if (File.Exists(copies))
+        {
+            // The node imports these rows when it starts.
+            File.Move(copies, Path.Combine(folder.Path, CopiesFile.Restored));
+            disk.SyncFolder(folder.Path);
+        }
+
+        var raises = Raises ?? last.EtcdClients;
+        var start = RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
+            ? RevisionRaise.Run(
+                Path.Combine(folder.Path, StorePointer.First.Folder), last.EtcdClients, raises,
+                TimeProvider.System.GetUtcNow(), last.StateVersion)
+            : position;
+        using (var vote = VoteStore.Open(log, Leave))
+        {
+            vote.Save(Math.Max(start.Term, last.CurrentTerm), []);
+        }
+
+        await using (var begun = SegmentedLog.Open(log, new SegmentedLogOptions { SegmentBytes = 1 << 20 }, Leave, mayBeGone: true))
+        {
+            if (start.Index > 0)
+            {
+                await begun.BeginAnewAsync(start.Index, start.Term).ConfigureAwait(false);
+            }
+        }
+
+        new StorePointer(StorePointer.First.Folder, start.Index, start.Term, RebuildPhase.None, "").Write(
+            disk, folder.Path);
+        if (last.StateVersion > 0)
+        {
+            // An older version must neither open these rows nor join them.
+            var self = Recovery.MemberAt(Node, Http, Peer);
+            var members = ClusterConfiguration.Initial([self]).Under(last.StateVersion);
+            ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
+        }
+
+        var cluster = Cluster ?? last.Cluster;
+        return new Restored(
+            position,
+            new NodeIdentity
+            {
+                Format = NodeIdentity.CurrentFormat,
+                Cluster = cluster,
+                ClusterId = NewClusterId(),
+                Epoch = checked(last.Epoch + 1),
+                Node = Node,
+                Http = Http,
+                Peer = Peer,
+                Members = [$"{Node}={Http}/{Peer}"],
+            },
+            raises ? start.Revision : null)
+        {
+            Leaderless = tables.FindAll(table => !later.Contains(table.Name)),
+            Later = later,
+        };
+    }
+
+    private static void Write(Utf8JsonWriter json, Restored restored)
+    {
+        json.WriteString("clusterId", restored.Identity.ClusterId);
+        json.WriteNumber("epoch", restored.Identity.Epoch);
+        json.WriteNumber("revision", restored.Position.Revision);
+        if (restored.RaisedTo is { } raised)
+        {
+            json.WriteNumber("raisedTo", raised);
+        }
+    }
+
+    /// <summary>Generates a random cluster id, so that even clusters restored from the same backup differ.</summary>
+    public static string NewClusterId()
+    {
+        Span<byte> id = stackalloc byte[sizeof(ulong)];
+        RandomNumberGenerator.Fill(id);
+        return BinaryPrimitives.ReadUInt64BigEndian(id).ToString("x16", CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>
+    /// The log's callback for fatal errors. It does nothing, because there is no node to stop, and the failure is
+    /// thrown to the caller.
+    /// </summary>
+    private static void Leave(int code, string message)
+    {
+    }
+
+    private static void Clear(string data, bool wasThere)
+    {
+        Directory.Delete(data, recursive: true);
+        if (wasThere)
+        {
+            Directory.CreateDirectory(data);
+        }
+    }
+}
+
+/// <summary>The result of a restore.</summary>
+/// <param name="Position">The position of the backups' rows.</param>
+/// <param name="Identity">The identity of the new node.</param>
+/// <param name="RaisedTo">The revision at which the new cluster continues; null if it was not raised.</param>
+internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity, long? RaisedTo)
+{
+    /// <summary>The tables without a leader.</summary>
+    public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];
+
+    /// <summary>The placed tables whose rows were left out.</summary>
+    public IReadOnlyList<string> Later { get; init; } = [];
+}

@@ -1,0 +1,87 @@
+using System.Buffers;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>Streams a backup's rows of tables without a leader, without storing them.</summary>
+internal static class BackupRows
+{
+    /// <summary>
+    /// Writes the rows in the form that <c>raftctl backup load</c> sends. A row of table 0 comes first, with the time
+    /// of the backup. After the whole backup has been verified, a row without a key marks the end of each table.
+    /// </summary>
+    /// <exception cref="BackupException">The backup is damaged.</exception>
+    public static void Print(string file, Stream output)
+    {
+        using (var reader = BackupReader.Open(file))
+        {
+            var first = new ArrayBufferWriter<byte>();
+            CopyDump.Write(
+                first, new KeptRow(CopyKey.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks)));
+            output.Write(first.WrittenSpan);
+        }
+
+        var tables = new HashSet<long>();
+        var header = Copy(file, output, table =>
+        {
+            tables.Add(table);
+            return true;
+        });
+        var ends = new ArrayBufferWriter<byte>();
+        foreach (var table in header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless)
+        {
+            CopyDump.Write(ends, new KeptRow(CopyKey.Of(table, []), []));
+        }
+
+        output.Write(ends.WrittenSpan);
+        output.Flush();
+    }
+
+    /// <summary>Copies the rows of some tables.</summary>
+    /// <exception cref="BackupException">The backup is damaged.</exception>
+    public static BackupHeader Copy(string file, Stream output, Func<long, bool> isWanted)
+    {
+        using var reader = BackupReader.Open(file);
+        if (reader.Header.IsIncrement)
+        {
+            reader.Copies = _ => new Filter(output, isWanted);
+            new IncrementReplay(reader, target: null).Run();
+        }
+        else
+        {
+            reader.ReadFiles(part => part.Name == CopiesFile.Name ? new Filter(output, isWanted) : Stream.Null);
+        }
+
+        return reader.Header;
+    }
+
+    /// <summary>
+    /// A stream that writes the rows of the selected tables to the output. It buffers an incomplete row until the rest
+    /// arrives.
+    /// </summary>
+    private sealed class Filter(Stream output, Func<long, bool> isWanted) : MemoryStream
+    {
+        private readonly ArrayBufferWriter<byte> _rows = new();
+
+        public override void Write(byte[] buffer, int offset, int count)
+        {
+            base.Write(buffer, offset, count);
+            ReadOnlySpan<byte> rest = GetBuffer().AsSpan(0, (int)Length);
+            while (CopyDump.TakeFirst(ref rest) is { } row)
+            {
+                if (isWanted(CopyKey.TableOf(row.Place)))
+                {
+                    CopyDump.Write(_rows, row);
+                }
+            }
+
+            rest.CopyTo(GetBuffer());
+            SetLength(rest.Length);
+            output.Write(_rows.WrittenSpan);
+            _rows.ResetWrittenCount();
+        }
+    }
+}

@@ -1,0 +1,163 @@
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Leaderless;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// <c>raftcluster-node recover</c>: starts a new cluster from a surviving data folder, when a majority of the nodes is
+/// permanently lost.
+/// </summary>
+internal static class RecoverCommand
+{
+    private const string Accept = "--i-accept-data-loss";
+
+    /// <summary>What <c>--help</c> prints.</summary>
+    public const string Help = """
+        raftcluster-node recover: makes a cluster of one member of what is left, when a majority of the nodes is lost for good
+
+        Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
+                   [--raise-revision | --keep-revision] [--json]
+
+        Without --i-accept-data-loss it shows what each surviving data folder holds, and changes nothing.
+        With it, the folder that holds most becomes the only member of a new cluster, in the next epoch of the history.
+        ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
+        --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
+        cluster that etcd's clients have used; --keep-revision turns it off.
+        Exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full.
+        """;
+
+    /// <summary>Runs the command.</summary>
+    /// <param name="words">The arguments after <c>recover</c>.</param>
+    /// <param name="output">Standard output.</param>
+    /// <param name="error">Standard error.</param>
+    /// <returns>One of <see cref="ExitCode"/>.</returns>
+    public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
+    {
+        var read = Words.Read(
+            words, ["--data"], [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep], out var fault);
+        if (read.Help)
+        {
+            output.WriteLine(Help);
+            return Task.FromResult(ExitCode.Ok);
+        }
+
+        string[] folders = read["--data"]?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
+        if (read.Rest.Count > 0)
+        {
+            fault ??= $"'{read.Rest[0]}' belongs to no option";
+        }
+        else if (folders.Length == 0)
+        {
+            fault ??= "--data is missing: the data folders that are left, with commas between them";
+        }
+        else if (fault is null && folders.Select(Path.GetFullPath).Distinct().Count() < folders.Length)
+        {
+            fault = "--data names a folder twice";
+        }
+
+        var both = RevisionRaise.Read(read, out var raises);
+        fault ??= both;
+        if (fault is not null)
+        {
+            error.WriteLine($"raftcluster-node: {fault}; see 'raftcluster-node recover --help'");
+            return Task.FromResult(ExitCode.Usage);
+        }
+
+        return BackupCommand.GuardAsync(error, () => Task.FromResult(Run(folders, raises, read, output, error)));
+    }
+
+    private static int Run(string[] folders, bool? raises, Words read, TextWriter output, TextWriter error)
+    {
+        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { Raises = raises };
+        var (accepts, asJson) = (read.Has(Accept), read.Has("--json"));
+        if (!asJson)
+        {
+            RecoveryReport.Write(output, recovery);
+        }
+
+        if (recovery.Refusal() is { } refusal)
+        {
+            WriteJson(output, asJson, recovery, done: false);
+            error.WriteLine($"raftcluster-node: {refusal}; nothing was changed");
+            return ExitCode.DataFolder;
+        }
+
+        if (recovery.Lost is { } lost)
+        {
+            error.WriteLine(
+                $"raftcluster-node: WARNING: {lost.Path} may hold more, up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used");
+        }
+
+        if (!accepts)
+        {
+            WriteJson(output, asJson, recovery, done: false);
+            if (!asJson)
+            {
+                Warn(output, recovery.Newest!);
+            }
+
+            return ExitCode.Ok;
+        }
+
+        if (recovery.Run(TimeProvider.System.GetUtcNow(), out var identity) is { } fault)
+        {
+            error.WriteLine($"raftcluster-node: {fault.Message}");
+            return fault.Code;
+        }
+
+        WriteJson(output, asJson, recovery, done: true);
+        if (!asJson)
+        {
+            output.WriteLine($"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}.");
+            if (recovery.RaisedTo is { } raised)
+            {
+                output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
+            }
+            else if (!RevisionRaise.KeepsIdsApart(raises: false, recovery.Newest.Members?.StateVersion ?? 0))
+            {
+                output.WriteLine($"Note that {RevisionRaise.IdsComeAgain}.");
+            }
+
+            output.WriteLine($"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}.");
+            output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
+            if (Directory.Exists(Path.Combine(recovery.Newest.Path, LocalCopy.FolderName)))
+            {
+                output.WriteLine(
+                    "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"
+                    + "Move each into the new folder of a node of the same name before it joins, and then run\n"
+                    + "'raftctl placement resume'.");
+                output.WriteLine("In tables without a leader, a row is back if only the lost disks had its delete.");
+            }
+
+            output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {recovery.Newest.Path}");
+            output.WriteLine($"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}");
+        }
+
+        return ExitCode.Ok;
+    }
+
+    private static void Warn(TextWriter output, SurvivingFolder newest)
+    {
+        output.WriteLine("NOTHING WAS CHANGED.");
+        output.WriteLine("While a majority of the nodes can come back, or their disks can, do not continue: start them instead.");
+        output.WriteLine($"With {Accept}, {newest.Path} becomes a cluster of one member. WRITES THAT WERE ACKNOWLEDGED MAY BE LOST:");
+        output.WriteLine("those that only the lost nodes had on their disks. Writes that were never acknowledged may appear.");
+    }
+
+    private static void WriteJson(TextWriter output, bool asJson, Recovery recovery, bool done)
+    {
+        if (asJson)
+        {
+            output.WriteLine(OfflineJson.Write(json =>
+            {
+                json.WriteBoolean("done", done);
+                if (recovery.RaisedTo is { } raised)
+                {
+                    json.WriteNumber("raisedTo", raised);
+                }
+
+                RecoveryReport.Write(json, recovery);
+            }));
+        }
+    }
+}

@@ -1,0 +1,226 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// Recovers from a lost quorum. It turns the surviving data folder with the newest log into a one-member cluster, with
+/// a new cluster id and the next epoch. Every entry in that log counts as committed. The small files that it changes
+/// are first saved in a subfolder.
+/// </summary>
+internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
+{
+    private static readonly string[] _changed = [SurvivingFolder.IdentityName, ConfigurationStore.FileName, StorePointer.FileName, DrainMark.FileName];
+
+    /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
+    public bool? Raises { get; init; }
+
+    /// <summary>The revision at which the new cluster continues; null if it was not raised.</summary>
+    public long? RaisedTo { get; private set; }
+
+    /// <summary>All folders that were named.</summary>
+    public ImmutableArray<SurvivingFolder> Folders => folders;
+
+    /// <summary>The usable folder with the newest log; null if none is usable.</summary>
+    public SurvivingFolder? Newest => folders.Where(folder => folder.IsUsable).MaxBy(Rank);
+
+    /// <summary>An unusable folder that may hold more than <see cref="Newest"/>.</summary>
+    public SurvivingFolder? Lost => folders
+        .Where(folder => !folder.IsUsable && folder.Last.Index > 0)
+        .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
+
+    /// <summary>The folders whose history differs from that of <see cref="Newest"/>.</summary>
+    public List<SurvivingFolder> Apart => field ??= Newest is { } newest
+        ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.IsApartFrom(folder))]
+        : [];
+
+    /// <summary>Why these folders can't be recovered; null if they can.</summary>
+    public string? Refusal()
+    {
+        if (folders.FirstOrDefault(folder => folder.User is not null) is { } used)
+        {
+            return $"{used.User} uses {used.Path}: stop every node of the cluster first";
+        }
+
+        if (Newest is null)
+        {
+            return "none of these folders can be used: restore a backup instead";
+        }
+
+        var clusters = folders.Where(folder => folder.Identity is not null)
+            .Select(folder => $"{folder.Identity!.ClusterId}, epoch {folder.Identity.Epoch}")
+            .Distinct()
+            .ToList();
+        if (clusters.Count > 1)
+        {
+            return $"these folders are of different clusters: {string.Join("; ", clusters)}";
+        }
+
+        return Apart is []
+            ? null
+            : "these folders have two histories, because a majority restarted with empty folders. Name only those "
+                + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
+    }
+
+    /// <summary>Runs the recovery.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="identity">The folder's new identity.</param>
+    /// <returns>Why it failed; null on success.</returns>
+    /// <exception cref="IOException">The disk failed. Running the command again continues the recovery.</exception>
+    public StartFault? Run(DateTimeOffset now, out NodeIdentity? identity)
+    {
+        identity = null;
+        var chosen = Newest!;
+        if (DataFolder.Open(chosen.Path, out var folder) is { } fault)
+        {
+            return fault;
+        }
+
+        using (folder)
+        using (var audit = AuditLog.Of(chosen.Path, chosen.Identity!.Node))
+        {
+            // As on a running node, the action happens only if it can be written to the audit log.
+            var entry = audit.BeginAsync(AuditAction.OfUser("recover", json => json.WriteString("data", chosen.Path))).AsTask().GetAwaiter().GetResult();
+            var raises = Raises ?? chosen.HasEtcdClients();
+            var made = Change(chosen, now);
+            // This must come last: once the log has the new entry, the node must never contact the old cluster again.
+            RaisedTo = ForkAsync(chosen, made, raises, now).GetAwaiter().GetResult();
+            audit.EndAsync(entry, AuditLog.Applied, json =>
+            {
+                json.WriteString("clusterId", made.ClusterId);
+                json.WriteNumber("epoch", made.Epoch);
+            }).AsTask().GetAwaiter().GetResult();
+            identity = made;
+            return null;
+        }
+    }
+
+    // Raft's rule for comparing logs: the one with the newer last entry has every committed entry that any of the
+    // others has.
+    private static (long, long, long) Rank(SurvivingFolder folder) =>
+        (folder.Last.Term, folder.Last.Index, folder.Rows?.Position.Index ?? 0);
+
+    private NodeIdentity Change(SurvivingFolder chosen, DateTimeOffset now)
+    {
+        var (disk, before) = (LocalDisk.Instance, chosen.Identity!);
+        var self = chosen.Members?.Find(before.Node)?.Member ?? MemberAt(before.Node, before.Http, before.Peer);
+        var identity = before with
+        {
+            ClusterId = BackupRestore.NewClusterId(),
+            Epoch = checked(before.Epoch + 1),
+            Http = Addresses.Show(self.Url),
+            Peer = self.Peer.ToString(),
+            Members = [Addresses.Show(self)],
+        };
+        var kept = Keep(chosen, identity.Epoch);
+        SmallFile.Replace(disk, Path.Combine(kept, "recovery.json"), Record(chosen, identity, now));
+
+        // Save the lineage before the identity. A node that does not know its ancestor would treat its own replicas as
+        // foreign.
+        var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
+        CopyLineage.Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
+            .Save(chosen.Path);
+
+        // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
+        // crash interrupts what follows.
+        SmallFile.Replace(disk, Path.Combine(chosen.Path, SurvivingFolder.IdentityName), identity.ToJson());
+        ConfigurationStore.Replace(
+            disk,
+            chosen.Path,
+            new ConfigurationAt(
+                chosen.Last.Index, chosen.Last.Term, ClusterConfiguration.Initial([self]).Under(chosen.Members?.StateVersion ?? 0)));
+        if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
+        {
+            SyncNote.Remove(disk, chosen.Path); // It may be of a log that was lost.
+            (pointer with { Phase = RebuildPhase.None, Reason = "" }).Write(disk, chosen.Path);
+        }
+
+        var drain = new DrainMark(disk, chosen.Path);
+        if (drain.IsSet)
+        {
+            drain.Set(drained: false);
+        }
+
+        return identity;
+    }
+
+    /// <summary>The cluster's id, which is also that of its history after a recovery or a restore.</summary>
+    public static ulong IdOf(NodeIdentity identity) =>
+        ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+
+    /// <summary>Records the last revision of the old history, and raises the revision or shifts the ids.</summary>
+    private static async Task<long?> ForkAsync(
+        SurvivingFolder chosen, NodeIdentity identity, bool raises, DateTimeOffset now)
+    {
+        var lineage = CopyLineage.Load(chosen.Path)!;
+        if (!raises && !MayHaveLeaderlessTables(chosen))
+        {
+            lineage.ForkedAt(0).Save(chosen.Path);
+            return null;
+        }
+
+        // There is no node to stop here, so a failure is only thrown to the caller.
+        await using var storage = await NodeStorage.OpenAsync(
+            chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
+            .ConfigureAwait(false);
+        RevisionRaise.ApplyRest(storage.Rows, storage.Log);
+        lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
+        var stateVersion = storage.Newest.Configuration.StateVersion;
+        return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now).ConfigureAwait(false);
+    }
+
+    private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>
+        chosen.Members?.StateVersion >= EntryFormats.OfLeaderless
+        || Directory.Exists(Path.Combine(chosen.Path, LocalCopy.FolderName));
+
+    /// <summary>Builds a member from addresses that were already validated.</summary>
+    public static Member MemberAt(string node, string http, string peer)
+    {
+        _ = Addresses.ReadUrl(http, out var url);
+        _ = Addresses.ReadPeer(peer, out var address);
+        return new Member(node, url, address);
+    }
+
+    /// <summary>Saves copies of the files that are about to change, and returns their folder.</summary>
+    private static string Keep(SurvivingFolder chosen, int epoch)
+    {
+        var disk = LocalDisk.Instance;
+        var kept = Path.Combine(chosen.Path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
+        disk.CreateFolder(kept);
+        foreach (var name in _changed)
+        {
+            // Keep a copy from an earlier, interrupted run, because that one is the original.
+            if (SmallFile.Read(disk, Path.Combine(chosen.Path, name)) is { } content && SmallFile.Read(disk, Path.Combine(kept, name)) is null)
+            {
+                SmallFile.Replace(disk, Path.Combine(kept, name), content);
+            }
+        }
+
+        return kept;
+    }
+
+    private byte[] Record(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) => System.Text.Encoding.UTF8.GetBytes(
+        OfflineJson.Write(json =>
+        {
+            json.WriteString("recoveredAt", now);
+            json.WriteString("product", Product.Version);
+            json.WriteString("clusterId", identity.ClusterId);
+            json.WriteNumber("epoch", identity.Epoch);
+            json.WriteString("chosen", chosen.Path);
+            RecoveryReport.Write(json, this);
+        }) + "\n");
+
+    private static string DescribeHistory(SurvivingFolder folder) => folder.Lineage is { HasWrites: true } lineage
+        ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.Earliest):u}"
+        : $"{folder.Path} knows no write";
+}

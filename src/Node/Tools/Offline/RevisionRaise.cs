@@ -1,0 +1,179 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Subscriptions;
+using RaftCluster.Node.Operations.Retention;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// Moves a restored or recovered store past every revision that the old cluster can have reached. etcd clients know no
+/// epochs, so only a "compacted" error makes them read everything again. Lease ids and fences derive from revisions
+/// too. If the revision and the history are kept, only those ids are moved, by an offset.
+/// </summary>
+internal static class RevisionRaise
+{
+    /// <summary>Raises the revision, even if etcd clients have not used the cluster.</summary>
+    public const string Raise = "--raise-revision";
+
+    /// <summary>Keeps the revision and the history, even if etcd clients have used the cluster.</summary>
+    public const string Keep = "--keep-revision";
+
+    /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
+    public const string IdsComeAgain =
+        $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, do this with {Raise}";
+
+    /// <summary>The hint for a cluster that may have got its first etcd clients after the backup.</summary>
+    public const string NoEtcdClients =
+        $"the backup knows of no client of etcd: if one came later, its watches miss changes unless you use {Raise}";
+
+    private const long Margin = 1_000_000_000;
+    private const int ReadBytes = 4 << 20;
+
+    /// <summary>Reads the two switches.</summary>
+    /// <param name="words">The command's arguments.</param>
+    /// <param name="raises">Whether to raise; null if neither switch is given.</param>
+    /// <returns>A usage error, or null.</returns>
+    public static string? Read(Words words, out bool? raises)
+    {
+        raises = words.Has(Raise) || words.Has(Keep) ? words.Has(Raise) : null;
+        return words.Has(Raise) && words.Has(Keep) ? $"{Raise} and {Keep} exclude each other" : null;
+    }
+
+    /// <summary>The message that reports a raised revision.</summary>
+    public static string Describe(long raisedTo) => FormattableString.Invariant(
+        $"the revision is raised to {raisedTo}, and older history is dropped: etcd's clients read everything again");
+
+    /// <summary>
+    /// The revision to continue at: the time in microseconds. No cluster creates revisions that fast, so a later
+    /// restore gets a higher revision than an earlier one, whichever backups they use.
+    /// </summary>
+    public static long TargetOf(in AppliedPosition position, DateTimeOffset now)
+    {
+        var clock = UnixTime.ToMicroseconds(now);
+
+        // If the clock is behind, or the revision was already raised beyond it, the time does not bound the old
+        // cluster's revisions. Add a margin instead.
+        return clock > position.Revision && clock > position.Time
+            ? clock
+            : Math.Max(position.Revision, position.Time) + Margin + Math.Max(0, clock - position.Time);
+    }
+
+    /// <summary>Applies the rest of a log, treating all of it as committed.</summary>
+    public static void ApplyRest(RowStore rows, IRaftLog log)
+    {
+        while (rows.Applied.Index < log.LastIndex)
+        {
+            foreach (var entry in log.Read(rows.Applied.Index + 1, log.LastIndex, ReadBytes))
+            {
+                _ = rows.Apply(entry.Index, entry.Term, entry.Kind == LogEntryKind.Command ? entry.Payload : default);
+            }
+        }
+    }
+
+    /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
+    /// <param name="rows">The rows.</param>
+    /// <param name="log">Their log, all of which is treated as committed.</param>
+    /// <param name="raises">Whether to raise.</param>
+    /// <param name="stateVersion">The cluster's state version.</param>
+    /// <param name="now">The time.</param>
+    /// <returns>The new revision; null when it is not raised.</returns>
+    public static async Task<long?> RunAsync(
+        RowStore rows, IRaftLog log, bool raises, int stateVersion, DateTimeOffset now)
+    {
+        ApplyRest(rows, log);
+        if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
+        {
+            var (entry, term) = (EntryOf(rows, changes), Math.Max(1, rows.Applied.Term));
+            var index = log.Append(term, LogEntryKind.Command, entry);
+            _ = await log.SyncAsync(index).ConfigureAwait(false);
+            _ = rows.Apply(index, term, entry);
+        }
+
+        return raises ? rows.Applied.Revision : null;
+    }
+
+    /// <summary>Raises the revision of rows that have no log yet, or shifts their ids.</summary>
+    /// <param name="folder">The rows.</param>
+    /// <param name="hasEtcdClients">Whether etcd's clients have used the cluster. The new one remembers that.</param>
+    /// <param name="raises">Whether to raise.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="stateVersion">The cluster's state version, from the backup's header.</param>
+    /// <returns>The applied position afterwards.</returns>
+    public static AppliedPosition Run(
+        string folder, bool hasEtcdClients, bool raises, DateTimeOffset now, int stateVersion = 0)
+    {
+        using var rows = RowStore.Open(folder);
+        if (hasEtcdClients)
+        {
+            Apply(rows, [EntryCodec.EncodeTransaction(Notes.NoteEtcdClients)]);
+        }
+
+        if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
+        {
+            Apply(rows, changes);
+        }
+
+        return rows.Applied;
+    }
+
+    /// <summary>Whether the new cluster is certain not to reuse a fence or a lease id of the old one.</summary>
+    public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || stateVersion >= Notes.FirstWithIdOffset;
+
+    private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
+    {
+        using var view = rows.Read();
+        var offset = Notes.IdOffsetOf(view);
+        var target = TargetOf(rows.Applied with { Revision = rows.Applied.Revision + offset }, now);
+        if (!raises)
+        {
+            return KeepsIdsApart(raises, stateVersion) ? [Notes.EncodeIdOffset(target - rows.Applied.Revision)] : [];
+        }
+
+        var raise = KeyOfKubernetes(view).Concat(RaiseOf(view, target)).Select(one => EntryCodec.EncodeTransaction(one));
+        return offset == 0 ? [.. raise] : [Notes.EncodeIdOffset(0), .. raise];
+    }
+
+    /// <summary>
+    /// Creates Kubernetes' compaction key if it is missing. A running kube-apiserver panics when that key is gone, and
+    /// a backup from before the first compaction lacks it. The value is the one that the first compaction writes.
+    /// </summary>
+    private static Transaction[] KeyOfKubernetes(IRowReader view)
+    {
+        var (key, revision) = ("compact_rev_key"u8.ToArray(), view.Position.Revision);
+        return view.Get(TableNames.KeyValue, key, revision) is null
+            && view.Range(TableNames.KeyValue, KeyRange.Prefix("/registry/"u8.ToArray()), revision).Any()
+                ? [Transaction.Of(new Operation.Put(TableNames.KeyValue, key, "0"u8.ToArray(), ContentType: null))]
+                : [];
+    }
+
+    /// <summary>
+    /// The transactions that raise the revision. Subscriptions without a backlog continue after the new revision; the
+    /// others are lost.
+    /// </summary>
+    private static Transaction[] RaiseOf(IRowReader view, long target)
+    {
+        var moves =
+            from name in SubscriptionRow.Names(view)
+            let found = SubscriptionRow.Find(view, name)!
+            let progress = found.ReadProgress(view)
+            where !found.HasBacklog(view, progress)
+            let moved = progress with { Reached = new EventPlace(target + 1, 0) }
+            select Transaction.Of(
+                new Operation.SaveProgress(
+                    name, ProgressPart.Position, moved.ToArray(), Definition: found.Row.Revision));
+        return [.. moves, Compaction.Of(target, raises: true)];
+    }
+
+    private static void Apply(RowStore rows, byte[][] transactions) =>
+        rows.Apply(rows.Applied.Index + 1, Math.Max(1, rows.Applied.Term), EntryOf(rows, transactions));
+
+    // Use the history's time, because this machine's clock may be ahead of the nodes' clocks.
+    private static byte[] EntryOf(RowStore rows, byte[][] transactions) => EntryCodec.ComposeEntry(
+        RequestId.From(Guid.NewGuid()),
+        rows.Applied.Time,
+        [.. transactions]);
+}

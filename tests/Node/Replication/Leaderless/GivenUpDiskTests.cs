@@ -1,0 +1,114 @@
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.Tests.EndToEnd.Cluster;
+
+namespace RaftCluster.Tests.Node.Replication.Leaderless;
+
+/// <summary>Rows that a table must not get, or has lost, end in a file that the node reports.</summary>
+public sealed class GivenUpDiskTests
+{
+    private const string Row = """{"n":1}""";
+
+    private static readonly RowOptions _all = new(W: RowOptions.All, R: RowOptions.All);
+
+    public static TheoryData<string> Rules => ["newest", "record", "prompt", "merge"];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory, Long]
+    [MemberData(nameof(Rules))]
+    public async Task Holder_that_was_given_up_sets_its_rows_aside(string rule)
+    {
+        await using var cluster = await TestPlacement.StartAsync(2, 2, n: 1, conflicts: rule);
+        var key = cluster.KeyApartFrom(1);
+        await cluster[2].PutAsync(key, Row);
+        await cluster[2].StopAsync();
+        cluster[2].IsAway = true;
+        Assert.True(await cluster[1].Node.Placement.AcceptLossAsync(cluster[1].Table, Cancellation));
+        Assert.IsType<RowOutcome.Absent>(await cluster[1].DeleteAsync(key));
+
+        cluster[2].IsAway = false;
+        cluster[2].Begin();
+        await AwaitSettledAsync(cluster[2]);
+        await cluster.SettleAsync();
+
+        Assert.Null(await cluster[1].ValueAsync(key));
+        Assert.Equal([key], cluster[2].LostKeys);
+    }
+
+    [Theory, Long]
+    [MemberData(nameof(Rules))]
+    public async Task Voter_that_was_given_up_sets_its_rows_aside_and_is_filled(string rule)
+    {
+        await using var copies = TestCopies.Start(3, $$"""{"key":"given","leaderless":{},"conflicts":"{{rule}}"}""");
+        await copies[1].PutAsync("gone", Row, _all);
+        copies[3].IsAway = true;
+        await copies[1].LoseDiskAsync();
+        await copies[2].LoseDiskAsync();
+        copies[1].Begin();
+        copies[2].Begin();
+        await copies[1].Node.Survey.AcceptLossAsync(copies[1].Table, Cancellation);
+        Assert.IsType<RowOutcome.Absent>(await copies[1].DeleteAsync("gone"));
+        await copies[1].PutAsync("new", Row);
+
+        copies[3].IsAway = false;
+        await AwaitSettledAsync(copies[3]);
+        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.Incomplete == 0);
+
+        Assert.Null(await copies[3].ValueAsync("gone", _all));
+        Assert.Equal(Row, await copies[3].ValueAsync("new", new RowOptions(R: 1)));
+        Assert.Equal(["gone"], copies[3].LostKeys);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Writes_that_a_node_acknowledged_alone_are_saved_at_a_drop(bool restarts)
+    {
+        await using var copies = TestCopies.Start(3);
+        await copies[1].PutAsync("before", Row, _all);
+        copies[3].IsAway = true;
+        copies[3].Time.Ahead = TimeSpan.FromSeconds(10);
+        copies[1].Drop();
+        copies[2].Drop();
+        Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("late", Row, new RowOptions(W: 1)));
+        await Eventually.HoldsAsync(
+            "the folder knows", () => copies[3].Node.Own.Open().FindNote(FolderNotes.Isolated).Length > 0);
+        if (restarts)
+        {
+            await copies[3].StopAsync();
+            copies[3].Begin();
+        }
+
+        copies[3].Drop();
+
+        await Eventually.HoldsAsync("the table is gone", () => copies[3].Node.Own.Open().Tables.States.IsEmpty);
+        Assert.Equal(["late"], copies[3].LostKeys);
+    }
+
+    [Fact]
+    public async Task Table_beyond_a_current_log_is_dropped_after_a_recovery()
+    {
+        await using var copies = TestCopies.Start(1);
+        var node = copies[1];
+        await node.PutAsync("kept", Row);
+        var lost = node.Store.Applied.Revision + 5;
+        var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
+        var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
+        var copy = await node.Node.Own.OpenAsync(lost);
+        await copy.ApplyAsync([new CopyWrite(CopyKey.Of(lost, "old"u8), _ => CopyRecord.Encode(version))]);
+        await node.StopAsync();
+
+        node.Epoch = 2;
+        node.IsCaughtUp = true;
+        node.Begin();
+
+        await Eventually.HoldsAsync("it is dropped", () => !node.Node.Own.Open().Tables.Has(lost));
+        Assert.Equal(["old"], node.LostKeys);
+        Assert.Equal(Row, await node.ValueAsync("kept"));
+    }
+
+    private static Task AwaitSettledAsync(TestHolder node) => Eventually.HoldsAsync(
+        "it has set its rows aside", () => node.Node.Own.Open().FindNote(FolderNotes.Losses).Length > 0);
+}
