@@ -148,10 +148,17 @@ internal sealed class GlobalOptions
             terminal.Error.WriteLine($"raftctl: the token of {source} stands in quotes, which count as a part of it.");
         }
 
-        return string.IsNullOrEmpty(token) ? null
-            : token.AsSpan().ContainsAnyExceptInRange('!', '~')
-                ? throw new ArgumentException($"{source} holds no token: one is of printable ASCII characters, without spaces and line ends in it.")
-            : token;
+        if (string.IsNullOrEmpty(token))
+{
+return null;
+}
+
+if (token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+{
+throw new ArgumentException($"{source} holds no token: one is of printable ASCII characters, without spaces and line ends in it.");
+}
+
+return token;
     }
 
     /// <summary>The CAs of a file.</summary>

@@ -10,8 +10,12 @@ public class RaftClusterException : Exception
     /// <param name="problem">The node's error response.</param>
     /// <param name="endpoint">The node.</param>
     public RaftClusterException(Problem problem, Uri? endpoint)
-        : base((problem ?? throw new ArgumentNullException(nameof(problem))).ToString()) =>
-        (Problem, Endpoint, Outcome) = (problem, endpoint, problem.Outcome);
+        : base((problem ?? throw new ArgumentNullException(nameof(problem))).ToString()) 
+{
+Problem = problem;
+Endpoint = endpoint;
+Outcome = problem.Outcome;
+}
 
     /// <summary>Creates an exception for a failure that the client detected.</summary>
     /// <param name="message">The error message.</param>
@@ -19,8 +23,11 @@ public class RaftClusterException : Exception
     /// <param name="endpoint">The node that was contacted last.</param>
     /// <param name="inner">The cause.</param>
     public RaftClusterException(string message, Outcome outcome, Uri? endpoint, Exception? inner)
-        : base(message, inner) =>
-        (Outcome, Endpoint) = (outcome, endpoint);
+        : base(message, inner) 
+{
+Outcome = outcome;
+Endpoint = endpoint;
+}
 
     /// <summary>The node's error response; null if there was none.</summary>
     public Problem? Problem { get; }
@@ -109,8 +116,11 @@ public sealed class LockHeldException : RaftClusterException
     /// <param name="name">The lock.</param>
     /// <param name="held">The current holder.</param>
     public LockHeldException(string name, LockResult.Held held)
-        : base($"The lock '{name}' is held{held?.By}.", Outcome.NotApplied, endpoint: null, inner: null) =>
-        (Lock, Holder) = (name, held!);
+        : base($"The lock '{name}' is held{held?.By}.", Outcome.NotApplied, endpoint: null, inner: null) 
+{
+Lock = name;
+Holder = held!;
+}
 
     /// <summary>The lock.</summary>
     public string Lock { get; }

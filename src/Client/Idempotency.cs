@@ -12,7 +12,11 @@ public readonly record struct Idempotency
     private readonly string? _key;
     private readonly bool _off;
 
-    private Idempotency(string? key, bool off) => (_key, _off) = (key, off);
+    private Idempotency(string? key, bool off) 
+{
+_key = key;
+_off = off;
+}
 
     /// <summary>
     /// The client generates a key for each call, unless <see cref="RaftClusterOptions.Idempotent"/> is off.

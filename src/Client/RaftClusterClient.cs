@@ -69,9 +69,17 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected RaftClusterClient()
     {
-        (_transport, _dispatcher, _requests, _kv) = (null!, null!, null!, null!);
-        (Tables, Tokens, Sites, Conflicts) = (null!, null!, null!, null!);
-        (Leases, Locks, Elections) = (null!, null!, null!);
+        _transport = null!;
+_dispatcher = null!;
+_requests = null!;
+_kv = null!;
+        Tables = null!;
+Tokens = null!;
+Sites = null!;
+Conflicts = null!;
+        Leases = null!;
+Locks = null!;
+Elections = null!;
     }
 
     /// <summary>

@@ -27,9 +27,17 @@ internal static class Addresses
             return wrong;
         }
 
-        return IsForAll(url.Host) ? ForAll
-            : AddressOf(url.Host) is null && !IsName(url.Host) ? "needs an IP address as its host, or a DNS name of at most 230 ASCII characters"
-            : null;
+        if (IsForAll(url.Host))
+{
+return ForAll;
+}
+
+if (AddressOf(url.Host) is null && !IsName(url.Host))
+{
+return "needs an IP address as its host, or a DNS name of at most 230 ASCII characters";
+}
+
+return null;
     }
 
     /// <summary>Parses a base URL that is not advertised to other nodes, so any host is allowed.</summary>
@@ -120,6 +128,18 @@ internal static class Addresses
     private static bool IsForAll(string host) =>
         AddressOf(host) is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
-    private static IPAddress? AddressOf(string host) =>
-        host == "localhost" ? IPAddress.Loopback : IPAddress.TryParse(host, out var address) ? address : null;
+    private static IPAddress? AddressOf(string host) 
+{
+if (host == "localhost")
+{
+return IPAddress.Loopback;
+}
+
+if (IPAddress.TryParse(host, out var address))
+{
+return address;
+}
+
+return null;
+}
 }

@@ -226,7 +226,8 @@ public sealed class ClusterClock(TimeProvider own, TimeSpan limit) : TimeProvide
 
         said[count++] = wall;
         said[..count].Sort();
-        var (earlier, later) = (said[(count - 1) / 2], said[count / 2]);
+        var earlier = said[(count - 1) / 2];
+var later = said[count / 2];
         return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
     }
 

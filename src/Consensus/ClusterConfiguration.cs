@@ -62,8 +62,11 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// <summary>A configuration of these members.</summary>
     /// <param name="members">The members.</param>
     /// <param name="stateVersion">The newest entry format that may be proposed; 0 if it was never set.</param>
-    public ClusterConfiguration(IEnumerable<ConfiguredMember> members, int stateVersion = 0) =>
-        (Members, StateVersion) = ([.. members.OrderBy(member => member.Id, StringComparer.Ordinal)], stateVersion);
+    public ClusterConfiguration(IEnumerable<ConfiguredMember> members, int stateVersion = 0) 
+{
+Members = [.. members.OrderBy(member => member.Id, StringComparer.Ordinal)];
+StateVersion = stateVersion;
+}
 
     /// <summary>All members.</summary>
     public ImmutableArray<ConfiguredMember> Members { get; }

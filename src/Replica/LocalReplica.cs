@@ -18,7 +18,8 @@ public sealed class LocalReplica : IAsyncDisposable
 
     private LocalReplica(DeviceStore store, RaftClusterClient client, ReplicaOptions options)
     {
-        (_store, _wins) = (store, options.Wins);
+        _store = store;
+_wins = options.Wins;
         _store.Changed = Tell;
         _sync = new Synchronizer(store, client, options.AutoSync);
     }

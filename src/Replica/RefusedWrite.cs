@@ -21,7 +21,10 @@ public sealed class RefusedWrite
 
     internal RefusedWrite(LocalReplica replica, long write, Refusal refusal, List<ReplicaChange> changes)
     {
-        (_replica, _write, Code, Detail) = (replica, write, refusal.Code, refusal.Detail);
+        _replica = replica;
+_write = write;
+Code = refusal.Code;
+Detail = refusal.Detail;
         MayBeApplied = refusal.MayBeApplied;
         Rows = changes.ConvertAll(change => new RefusedRow(
             change.Table,

@@ -14,8 +14,13 @@ public sealed class ReplicaChange
 
     private static readonly UTF8Encoding _strict = new(false, throwOnInvalidBytes: true);
 
-    internal ReplicaChange(string table, string key, byte[]? seen, byte[]? value) =>
-        (Table, Key, Base, Value) = (table, key, seen, value);
+    internal ReplicaChange(string table, string key, byte[]? seen, byte[]? value) 
+{
+Table = table;
+Key = key;
+Base = seen;
+Value = value;
+}
 
     /// <summary>The row's table.</summary>
     public string Table { get; }

@@ -15,8 +15,13 @@ public sealed class ReplicaTable<T>
     private readonly DeviceStore _store;
     private readonly JsonTypeInfo<T> _type;
 
-    internal ReplicaTable(LocalReplica replica, DeviceStore store, string name, JsonTypeInfo<T> type) =>
-        (_replica, _store, Name, _type) = (replica, store, name, type);
+    internal ReplicaTable(LocalReplica replica, DeviceStore store, string name, JsonTypeInfo<T> type) 
+{
+_replica = replica;
+_store = store;
+Name = name;
+_type = type;
+}
 
     /// <summary>The table's name.</summary>
     public string Name { get; }
@@ -90,7 +95,8 @@ public sealed class ReplicaTable<T>
         // Round-trip the base through the app's type, so that columns it drops or formats differently don't count as
         // changes. Deserialize again, because the app may have mutated the object it was given.
         var stored = Own(read).Json;
-        var (before, after) = (new RowJson(JsonOf(ValueOf(stored))), new RowJson(JsonOf(value)));
+        var before = new RowJson(JsonOf(ValueOf(stored)));
+var after = new RowJson(JsonOf(value));
         var changed = before.Differences(after);
 
         // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling.

@@ -82,7 +82,8 @@ internal sealed class TableShape
         }
 
         isStrange = true;
-        var (before, shaped) = (new RowJson(shown()), new RowJson(null));
+        var before = new RowJson(shown());
+var shaped = new RowJson(null);
         foreach (var (name, column) in _columns)
         {
             shaped[name] = column.Holds(row[name]) ? row[name] : before[name] ?? column.Default;

@@ -27,7 +27,8 @@ internal sealed class WrittenColumns
         // A set or a map keeps its base, or the second write would remove what the first has added.
         var replaced = _names.Where(name =>
             shape?.IsMerged(name) != true || _values[name] is not [(byte)'[' or (byte)'{', ..]);
-        var (seen, value) = (new RowJson(change.Base), new RowJson(change.Value));
+        var seen = new RowJson(change.Base);
+var value = new RowJson(change.Value);
         var changed = seen.Differences(value);
         var rebased = seen.Take(replaced, _values).ToBytes();
         return new ReplicaChange(change.Table, change.Key, rebased, seen.Take(changed, value).ToBytes());

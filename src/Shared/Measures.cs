@@ -37,7 +37,9 @@ internal static class Measures
     /// <param name="time">The time, to the tick.</param>
     public static bool TryReadTime(ReadOnlySpan<char> text, out TimeSpan time)
     {
-        (time, var ticks, var unitBefore) = (default, 0m, decimal.MaxValue);
+        time = default;
+var ticks = 0m;
+var unitBefore = decimal.MaxValue;
         for (text = text.Trim(' '); text.Length > 0; text = text.TrimStart(' '))
         {
             // 1h30m: each unit is smaller than the one before.

@@ -95,8 +95,10 @@ internal static class Fields
     {
         var key = reader.ReadKey();
         var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
-        var (revision, created) = (reader.I64("revision"), reader.I64("created"));
-        var (version, lease) = (reader.I64("version"), reader.I64("lease"));
+        var revision = reader.I64("revision");
+var created = reader.I64("created");
+        var version = reader.I64("version");
+var lease = reader.I64("lease");
         return new Row(
             key,
             reader.LongBytes("value"),

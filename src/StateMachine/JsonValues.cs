@@ -73,7 +73,8 @@ public static class JsonValues
 
     private static bool AreEqualObjects(JsonElement left, JsonElement right)
     {
-        var (members, others) = (Members(left), Members(right));
+        var members = Members(left);
+var others = Members(right);
         return members.Count == others.Count
             && members.All(member => others.TryGetValue(member.Key, out var other) && AreEqual(member.Value, other));
     }

@@ -52,7 +52,8 @@ internal static class CompactCommand
                 await context.Terminal.Error.WriteLineAsync($"raftctl: --older {text} has no unit, so it is {text} seconds; days are written {text}d.");
             }
 
-            var (age, isForced) = (context.Parsed.GetValue(older), context.Parsed.GetValue(force));
+            var age = context.Parsed.GetValue(older);
+var isForced = context.Parsed.GetValue(force);
             var result = await CompactAsync(client, revision, age, isForced, context.Cancellation);
             await context.Terminal.Out.WriteLineAsync(context.Json
                 ? JsonSerializer.Serialize(result, CliJson.Readable.CompactResult)

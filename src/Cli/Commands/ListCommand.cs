@@ -12,7 +12,8 @@ internal static class ListCommand
         var read = new ReadOptionsOf(command);
         command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
         {
-            var (query, options) = (range.From(context.Parsed), read.From(context.Parsed));
+            var query = range.From(context.Parsed);
+var options = read.From(context.Parsed);
             return range.Counts(context.Parsed)
                 ? Listing.CountAsync(context, client.CountAsync(query, options, context.Cancellation))
                 : Listing.ShowAsync(context, query, asked => client.ListAsync(asked, options, context.Cancellation), asJson: false);

@@ -32,10 +32,20 @@ internal static class Listing
     /// <param name="list">Lists them.</param>
     /// <param name="asJson">Whether their values are JSON, as a table's are, and not bytes.</param>
     internal static Task<int> ShowAsync(
-        CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list, bool asJson) =>
-        context.Json ? JsonAsync(context, query, list(query), asJson)
-        : context.Terminal.IsInteractive ? TableAsync(context, query, list, asJson)
-        : LinesAsync(context, query, list(query));
+        CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list, bool asJson) 
+{
+if (context.Json)
+{
+return JsonAsync(context, query, list(query), asJson);
+}
+
+if (context.Terminal.IsInteractive)
+{
+return TableAsync(context, query, list, asJson);
+}
+
+return LinesAsync(context, query, list(query));
+}
 
     private static Task<int> JsonAsync(CommandContext context, RangeQuery query, IAsyncEnumerable<Row> rows, bool asJson) =>
         PrintAsync(context, rows, row => asJson

@@ -32,7 +32,10 @@ internal static class MemberCommand
 
     private static Command Adding(Terminal terminal, GlobalOptions globals)
     {
-        var (id, url, peer, promote) = (Id("id", "The new member's name."), Url(), Peer(), Promote());
+        var id = Id("id", "The new member's name.");
+var url = Url();
+var peer = Peer();
+var promote = Promote();
         var command = new Command("add", "Adds a member as a learner; then start its node with --join.") { id, url, peer, promote };
         command.SetAction(Change(terminal, globals, (context, client) => client.Members.AddAsync(
             new NewMember(
@@ -119,7 +122,9 @@ internal static class MemberCommand
     private static Command Replacing(Terminal terminal, GlobalOptions globals)
     {
         var old = Id("old", "The member to remove.");
-        var (id, url, peer) = (Id("new", "The name of the node that replaces it."), Url(), Peer());
+        var id = Id("new", "The name of the node that replaces it.");
+var url = Url();
+var peer = Peer();
         var within = new Option<TimeSpan>("--within")
         {
             Description = "How long the new node may take to catch up, as 10m.",
@@ -132,8 +137,10 @@ internal static class MemberCommand
         { old, id, url, peer, within };
         command.SetAction(Change(terminal, globals, async (context, client) =>
         {
-            var (parsed, cancellation) = (context.Parsed, context.Cancellation);
-            var (gone, replacement) = (parsed.GetRequiredValue(old), parsed.GetRequiredValue(id));
+            var parsed = context.Parsed;
+var cancellation = context.Cancellation;
+            var gone = parsed.GetRequiredValue(old);
+var replacement = parsed.GetRequiredValue(id);
             if (WhyNot((await client.Members.ListAsync(cancellation)).Members, gone, replacement) is { } why)
             {
                 throw new ArgumentException(why);
@@ -155,13 +162,23 @@ internal static class MemberCommand
     private static string? WhyNot(IReadOnlyList<ListedMember> members, string gone, string replacement)
     {
         var voters = members.Count(member => member.Role == "voter");
-        return members.All(member => member.Id != gone) ? $"There is no member {gone}."
-            : gone == replacement
-                ? $"{gone} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {gone}' "
-                    + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join."
-            : members.Any(member => member.Id == replacement && member.Role == "voter") && (voters - 2) / 2 < (voters - 1) / 2
-                ? $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {gone}' only removes {gone}."
-            : null;
+        if (members.All(member => member.Id != gone))
+{
+return $"There is no member {gone}.";
+}
+
+if (gone == replacement)
+{
+return $"{gone} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {gone}' "
+                    + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join.";
+}
+
+if (members.Any(member => member.Id == replacement && member.Role == "voter") && (voters - 2) / 2 < (voters - 1) / 2)
+{
+return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {gone}' only removes {gone}.";
+}
+
+return null;
     }
 
     private static async Task AwaitVoteAsync(CommandContext context, RaftClusterClient client, string id, TimeSpan within)

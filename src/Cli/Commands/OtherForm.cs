@@ -53,7 +53,8 @@ internal static class OtherForm
         {
             for (var at = 0; at < letters.Length; at++)
             {
-                var (one, two) = (accented[at].ToString(), $"{letters[at]}{accent}");
+                var one = accented[at].ToString();
+var two = $"{letters[at]}{accent}";
                 text = together ? text.Replace(two, one, StringComparison.Ordinal) : text.Replace(one, two, StringComparison.Ordinal);
             }
         }

@@ -169,8 +169,10 @@ internal static class ClusterChecks
             yield break;
         }
 
-        var (slowest, fastest) = (told.MinBy(patient => patient.ClockMs)!, told.MaxBy(patient => patient.ClockMs)!);
-        var (apart, doubt) = (fastest.ClockMs - slowest.ClockMs, fastest.DoubtMs + slowest.DoubtMs);
+        var slowest = told.MinBy(patient => patient.ClockMs)!;
+var fastest = told.MaxBy(patient => patient.ClockMs)!;
+        var apart = fastest.ClockMs - slowest.ClockMs;
+var doubt = fastest.DoubtMs + slowest.DoubtMs;
         var limit = told.Min(patient => patient.Report!.MaxClockSkewMs);
         var said = told.Count == 1
             ? $"{Ms(Math.Abs(told[0].ClockMs))} apart from this machine's, give or take {Ms(told[0].DoubtMs)}"

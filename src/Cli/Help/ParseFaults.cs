@@ -179,13 +179,16 @@ internal static class ParseFaults
     /// <summary>The case-insensitive edit distance, counting a swap of adjacent letters as one edit.</summary>
     private static int Distance(string a, string b)
     {
-        var (before, last, next) = (new int[b.Length + 1], Enumerable.Range(0, b.Length + 1).ToArray(), new int[b.Length + 1]);
+        var before = new int[b.Length + 1];
+var last = Enumerable.Range(0, b.Length + 1).ToArray();
+var next = new int[b.Length + 1];
         for (var i = 1; i <= a.Length; i++)
         {
             next[0] = i;
             for (var j = 1; j <= b.Length; j++)
             {
-                var (one, other) = (char.ToLowerInvariant(a[i - 1]), char.ToLowerInvariant(b[j - 1]));
+                var one = char.ToLowerInvariant(a[i - 1]);
+var other = char.ToLowerInvariant(b[j - 1]);
                 next[j] = Math.Min(Math.Min(last[j] + 1, next[j - 1] + 1), last[j - 1] + (one == other ? 0 : 1));
                 if (i > 1 && j > 1 && one == char.ToLowerInvariant(b[j - 2]) && char.ToLowerInvariant(a[i - 2]) == other)
                 {

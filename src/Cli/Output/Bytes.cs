@@ -10,7 +10,8 @@ internal static class Bytes
     /// <summary>A size, rounded: <c>512 B</c>, <c>1.5 MiB</c>.</summary>
     internal static string Show(long bytes)
     {
-        var (size, unit) = ((double)bytes, 0);
+        var size = (double)bytes;
+var unit = 0;
         for (; size >= 1024 && unit < _units.Length - 1; unit++)
         {
             size /= 1024;

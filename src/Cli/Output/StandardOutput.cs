@@ -11,7 +11,11 @@ internal sealed class StandardOutput : Stream
     private readonly int _descriptor;
     private readonly Stream? _windows;
 
-    private StandardOutput(int descriptor, Stream? windows) => (_descriptor, _windows) = (descriptor, windows);
+    private StandardOutput(int descriptor, Stream? windows) 
+{
+_descriptor = descriptor;
+_windows = windows;
+}
 
     /// <summary>Whether the stream is closed or its reader has gone. Writes are then discarded.</summary>
     internal bool IsUnread { get; private set; }

@@ -23,7 +23,10 @@ internal sealed class Cluster : IAsyncDisposable
 
     internal Cluster(ClusterLayout layout, ChannelWriter<UpEvent> events, TimeProvider time, CancellationToken hurry)
     {
-        (_layout, _events, _time, _hurry) = (layout, events, time, hurry);
+        _layout = layout;
+_events = events;
+_time = time;
+_hurry = hurry;
         _client = new RaftClusterClient(new RaftClusterOptions
         {
             Endpoints = [.. layout.Nodes.Select(node => node.Http)],

@@ -115,7 +115,8 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
                 + "leave --nodes out to reuse it, or choose another folder with --data.");
         }
 
-        var (http, peer) = (layout.Nodes[0].Http.Port, layout.Nodes[0].PeerPort);
+        var http = layout.Nodes[0].Http.Port;
+var peer = layout.Nodes[0].PeerPort;
         return (wish.HttpPort ?? http) == http && (wish.PeerPort ?? peer) == peer
             ? layout
             : throw new UpRefusedException(

@@ -16,7 +16,8 @@ internal sealed class NodeProcess : IDisposable
 
     private NodeProcess(Process process, FileStream log, TimeProvider time)
     {
-        (_process, _log) = (process, log);
+        _process = process;
+_log = log;
         Pid = process.Id;
         StartedAt = time.GetTimestamp();
         Exited = RunAsync();

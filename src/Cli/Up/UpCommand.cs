@@ -115,8 +115,18 @@ internal static class UpCommand
     private static TimeSpan ReadyWithin(CommandContext context) =>
         context.Timeout > TimeSpan.FromMinutes(1) ? context.Timeout : TimeSpan.FromMinutes(1);
 
-    private static UpReporter Reporter(CommandContext context, ClusterLayout layout) =>
-        context.Json ? new JsonReporter(context.Terminal)
-        : context.Terminal.IsInteractive ? new LiveReporter(context.Terminal, layout)
-        : new PlainReporter(context.Terminal, layout);
+    private static UpReporter Reporter(CommandContext context, ClusterLayout layout) 
+{
+if (context.Json)
+{
+return new JsonReporter(context.Terminal);
+}
+
+if (context.Terminal.IsInteractive)
+{
+return new LiveReporter(context.Terminal, layout);
+}
+
+return new PlainReporter(context.Terminal, layout);
+}
 }

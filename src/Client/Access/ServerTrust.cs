@@ -21,11 +21,25 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         Why((sender as SslStream)?.TargetHostName ?? "", shown, chain, errors) is { } why ? throw new AuthenticationException(why) : true;
 
     /// <summary>Returns why a certificate is not trusted; null if it is.</summary>
-    internal string? Why(string name, X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors) =>
-        shown is not X509Certificate2 certificate ? "The server shows no certificate"
-        : Distrust(certificate, chain, errors) is { } unknown ? $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}"
-        : !certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false) ? $"The server's certificate, {certificate.Subject}, does not name {name}"
-        : null;
+    internal string? Why(string name, X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors) 
+{
+if (shown is not X509Certificate2 certificate)
+{
+return "The server shows no certificate";
+}
+
+if (Distrust(certificate, chain, errors) is { } unknown)
+{
+return $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}";
+}
+
+if (!certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false))
+{
+return $"The server's certificate, {certificate.Subject}, does not name {name}";
+}
+
+return null;
+}
 
     private string? Distrust(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
     {

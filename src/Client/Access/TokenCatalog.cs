@@ -61,7 +61,11 @@ public sealed class TokenCatalog
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    internal TokenCatalog(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
+    internal TokenCatalog(Dispatcher dispatcher, Requests requests) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+}
 
     /// <summary>
     /// Creates a token, replacing any token with the same name. The secret is generated locally and only its hash is

@@ -85,10 +85,19 @@ public sealed record BackupInfo
             throw new InvalidDataException("it is not a backup: its header is wrong");
         }
 
-        var (format, length) = (BinaryPrimitives.ReadInt32LittleEndian(start[8..]), BinaryPrimitives.ReadInt32LittleEndian(start[12..]));
-        return format is < 1 or > Format ? throw new InvalidDataException($"it is of format {format}; this version reads 1 to {Format}")
-            : length is < 2 or > MaximumHeader ? throw new InvalidDataException("it is damaged: its header has an impossible length")
-            : FixedBytes + length + HashBytes;
+        var format = BinaryPrimitives.ReadInt32LittleEndian(start[8..]);
+var length = BinaryPrimitives.ReadInt32LittleEndian(start[12..]);
+        if (format is < 1 or > Format)
+{
+throw new InvalidDataException($"it is of format {format}; this version reads 1 to {Format}");
+}
+
+if (length is < 2 or > MaximumHeader)
+{
+throw new InvalidDataException("it is damaged: its header has an impossible length");
+}
+
+return FixedBytes + length + HashBytes;
     }
 
     /// <exception cref="InvalidDataException">It is damaged.</exception>

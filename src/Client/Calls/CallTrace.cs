@@ -20,8 +20,13 @@ internal sealed class CallTrace : IDisposable
     private Uri? _endpoint;
     private string? _error;
 
-    private CallTrace(Activity? activity, Call call, ClientTelemetry telemetry) =>
-        (_activity, _call, _telemetry, _started) = (activity, call, telemetry, telemetry.Start());
+    private CallTrace(Activity? activity, Call call, ClientTelemetry telemetry) 
+{
+_activity = activity;
+_call = call;
+_telemetry = telemetry;
+_started = telemetry.Start();
+}
 
     internal static CallTrace Start(Call call, ClientTelemetry telemetry)
     {

@@ -88,7 +88,9 @@ internal sealed partial class ClientTelemetry
     /// <summary>Records that an attempt failed and will be retried.</summary>
     internal void Retries(Call call, Uri endpoint, Attempt failed, TimeSpan pause)
     {
-        var (name, node, result) = (NameOf(call), endpoint.Authority, ResultOf(failed));
+        var name = NameOf(call);
+var node = endpoint.Authority;
+var result = ResultOf(failed);
         var tags = Tags(call);
         tags.Add("error.type", result);
         _retries.Add(1, tags);

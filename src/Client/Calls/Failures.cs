@@ -16,7 +16,8 @@ internal sealed class Failures
 
     internal void Note(Uri endpoint, Attempt attempt, bool leavesOpen)
     {
-        (_last[endpoint], _lastEndpoint) = (attempt, endpoint);
+        _last[endpoint] = attempt;
+_lastEndpoint = endpoint;
         if (attempt is Attempt.Answered { Problem.Outcome: Outcome.Applied } late)
         {
             Applied = new RaftClusterException(late.Failure, endpoint);
@@ -57,7 +58,8 @@ internal sealed class Failures
             {
                 if (attempt is Attempt.Answered)
                 {
-                    (last, _lastEndpoint) = (attempt, endpoint);
+                    last = attempt;
+_lastEndpoint = endpoint;
                 }
             }
         }

@@ -92,7 +92,8 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
         while (Take(lane, endpoint) is { } batch)
         {
             // A batch serves many callers, so it must not inherit one caller's trace or synchronization context.
-            var (trace, context) = (Activity.Current, SynchronizationContext.Current);
+            var trace = Activity.Current;
+var context = SynchronizationContext.Current;
             Activity.Current = null;
             SynchronizationContext.SetSynchronizationContext(null);
             try
@@ -116,7 +117,8 @@ internal sealed class Gatherer(TimeProvider time, Func<Call, Uri, TimeSpan, Canc
                 return null;
             }
 
-            var (taken, bytes) = (new List<Waiting>(), 0);
+            var taken = new List<Waiting>();
+var bytes = 0;
             while (taken.Count < MostItems && bytes < MostBytes && lane.Queue.TryDequeue(out var next))
             {
                 if (next.TryTake())

@@ -109,7 +109,20 @@ internal sealed class Requests(RaftClusterOptions options, SessionKeeper session
     internal Fence FenceOf(string name, long number, string? granted) =>
         new(name, number) { Grant = (session, granted) };
 
-    private static string? Switch(bool? isOn) => isOn is null ? null : isOn.Value ? "true" : "false";
+    private static string? Switch(bool? isOn) 
+{
+if (isOn is null)
+{
+return null;
+}
+
+if (isOn.Value)
+{
+return "true";
+}
+
+return "false";
+}
 
     private static (string, string)[] Stated(params ReadOnlySpan<(string Name, string? Value)> headers)
     {

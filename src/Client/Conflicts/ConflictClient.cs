@@ -18,7 +18,11 @@ public sealed class ConflictClient
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    internal ConflictClient(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
+    internal ConflictClient(Dispatcher dispatcher, Requests requests) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+}
 
     /// <summary>Lists the rows of a table that have concurrent or losing versions, in key order.</summary>
     /// <param name="table">The table's name.</param>

@@ -17,9 +17,19 @@ public class ElectionClient
     private readonly ChangeWaiter _changes;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected ElectionClient() => (_locks, _kv, _changes) = (null!, null!, null!);
+    protected ElectionClient() 
+{
+_locks = null!;
+_kv = null!;
+_changes = null!;
+}
 
-    internal ElectionClient(LockClient locks, RowCalls kv, ChangeWaiter changes) => (_locks, _kv, _changes) = (locks, kv, changes);
+    internal ElectionClient(LockClient locks, RowCalls kv, ChangeWaiter changes) 
+{
+_locks = locks;
+_kv = kv;
+_changes = changes;
+}
 
     /// <summary>Waits until this caller is elected. The leadership lasts until it is disposed of or lost.</summary>
     /// <param name="name">The election's name, which is also the name of its lock.</param>

@@ -19,11 +19,16 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     private string? _history;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected ChangeFeed() => (_dispatcher, _query) = (null!, null!);
+    protected ChangeFeed() 
+{
+_dispatcher = null!;
+_query = null!;
+}
 
     internal ChangeFeed(Dispatcher dispatcher, FeedQuery query)
     {
-        (_dispatcher, _query) = (dispatcher, query);
+        _dispatcher = dispatcher;
+_query = query;
         _history = query.Cursor?.History ?? dispatcher.SessionToken;
         Next = query.Cursor?.Next ?? (query.From is > 0 ? query.From : null);
     }
@@ -59,7 +64,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 using (feed)
                 {
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
-                    (_history, hasBegun) = (feed.Session ?? _history, true);
+                    _history = feed.Session ?? _history;
+hasBegun = true;
                     var isFirst = true;
                     while (true)
                     {
@@ -91,7 +97,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             if (_dispatcher.BeginsSession(_history, failed) && Next is null && !hasBegun)
             {
                 // Nothing from the old history was requested or delivered, so it is safe to switch.
-                (_history, hasBegun) = (_dispatcher.SessionToken, true);
+                _history = _dispatcher.SessionToken;
+hasBegun = true;
             }
             else if (failed is not null)
             {

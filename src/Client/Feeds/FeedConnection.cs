@@ -134,7 +134,9 @@ internal sealed class FeedConnection : IDisposable
         if (_begin > 0)
         {
             _buffer.AsSpan(_begin, _length - _begin).CopyTo(_buffer);
-            (_length, _searched, _begin) = (_length - _begin, _searched - _begin, 0);
+            _length = _length - _begin;
+_searched = _searched - _begin;
+_begin = 0;
         }
 
         if (_length == _buffer.Length)

@@ -9,7 +9,11 @@ namespace RaftCluster.Client;
 /// </summary>
 public sealed record FeedCursor
 {
-    internal FeedCursor(long next, string history) => (Next, History) = (next, history);
+    internal FeedCursor(long next, string history) 
+{
+Next = next;
+History = history;
+}
 
     /// <summary>The first revision that has not been delivered yet.</summary>
     public long Next { get; }

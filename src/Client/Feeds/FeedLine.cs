@@ -70,7 +70,8 @@ internal abstract record FeedLine
 
     internal static Change ChangeOf(JsonElement change)
     {
-        var (table, kind) = (change.GetProperty("table").GetString()!, change.GetProperty("op").GetString());
+        var table = change.GetProperty("table").GetString()!;
+var kind = change.GetProperty("op").GetString();
         return new Change(
             kind switch
             {

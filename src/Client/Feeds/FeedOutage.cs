@@ -19,7 +19,9 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? patience)
         _begun = _options.Time.GetTimestamp();
         if (_attempts > 0)
         {
-            (_failures, _attempts, _pauses) = (new Failures(), 0, 0);
+            _failures = new Failures();
+_attempts = 0;
+_pauses = 0;
         }
     }
 

@@ -23,7 +23,8 @@ public abstract partial class SingleInstanceService : BackgroundService
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        (_client, _name) = (client, name);
+        _client = client;
+_name = name;
         _log = client.LoggerFactory?.CreateLogger(CallTrace.SourceName) ?? NullLogger.Instance;
     }
 

@@ -17,9 +17,17 @@ public class LeaseClient
     private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LeaseClient() => (_dispatcher, _requests) = (null!, null!);
+    protected LeaseClient() 
+{
+_dispatcher = null!;
+_requests = null!;
+}
 
-    internal LeaseClient(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
+    internal LeaseClient(Dispatcher dispatcher, Requests requests) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+}
 
     internal TimeProvider Time => _dispatcher.Time;
 

@@ -7,9 +7,18 @@ public class LeaseHandle : IAsyncDisposable
     private readonly LeaseKeeper _keeper;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LeaseHandle() => (_leases, _keeper) = (null!, null!);
+    protected LeaseHandle() 
+{
+_leases = null!;
+_keeper = null!;
+}
 
-    internal LeaseHandle(LeaseClient leases, long id, LeaseKeeper keeper) => (_leases, Id, _keeper) = (leases, id, keeper);
+    internal LeaseHandle(LeaseClient leases, long id, LeaseKeeper keeper) 
+{
+_leases = leases;
+Id = id;
+_keeper = keeper;
+}
 
     /// <summary>The lease's id, for <see cref="WriteOptions.Lease"/>.</summary>
     public virtual long Id { get; }

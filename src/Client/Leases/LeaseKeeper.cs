@@ -24,7 +24,11 @@ internal sealed class LeaseKeeper : IDisposable
     internal LeaseKeeper(LeaseClient leases, long id, TimeSpan timeToLive, long countedFrom, string? session)
     {
         Session = session;
-        (_leases, _id, _timeToLive, _time, _countedFrom) = (leases, id, timeToLive, leases.RenewalTime, countedFrom);
+        _leases = leases;
+_id = id;
+_timeToLive = timeToLive;
+_time = leases.RenewalTime;
+_countedFrom = countedFrom;
         Lost = _lost.Token;
         _end = _time.CreateTimer(static keeper => ((LeaseKeeper)keeper!).AtEnd(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         SetEnd();

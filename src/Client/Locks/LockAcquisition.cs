@@ -62,7 +62,17 @@ internal sealed class LockAcquisition(
     private TimeSpan Left(long started)
     {
         var left = wait == Timeout.InfiniteTimeSpan ? _longestWait : wait - dispatcher.Time.GetElapsedTime(started);
-        return left < TimeSpan.Zero ? TimeSpan.Zero : left > _longestWait ? _longestWait : left;
+        if (left < TimeSpan.Zero)
+{
+return TimeSpan.Zero;
+}
+
+if (left > _longestWait)
+{
+return _longestWait;
+}
+
+return left;
     }
 
     private async Task<End> AskAsync(TimeSpan left, bool first, CancellationToken cancellation)

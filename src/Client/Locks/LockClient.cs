@@ -15,10 +15,19 @@ public class LockClient
     private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LockClient() => (_dispatcher, _requests, Leases) = (null!, null!, null!);
+    protected LockClient() 
+{
+_dispatcher = null!;
+_requests = null!;
+Leases = null!;
+}
 
-    internal LockClient(Dispatcher dispatcher, Requests requests, LeaseClient leases) =>
-        (_dispatcher, _requests, Leases) = (dispatcher, requests, leases);
+    internal LockClient(Dispatcher dispatcher, Requests requests, LeaseClient leases) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+Leases = leases;
+}
 
     internal LeaseClient Leases { get; }
 

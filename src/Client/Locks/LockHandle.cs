@@ -7,11 +7,19 @@ public class LockHandle : IAsyncDisposable
     private readonly LeaseKeeper _keeper;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LockHandle() => (_locks, _keeper, Owner) = (null!, null!, null!);
+    protected LockHandle() 
+{
+_locks = null!;
+_keeper = null!;
+Owner = null!;
+}
 
     internal LockHandle(LockClient locks, Fence fence, string owner, TimeSpan timeToLive, LockAcquisition.Granted granted)
     {
-        (_locks, Fence, Owner, Lease) = (locks, fence, owner, granted.Lease);
+        _locks = locks;
+Fence = fence;
+Owner = owner;
+Lease = granted.Lease;
         _keeper = new LeaseKeeper(locks.Leases, granted.Lease, timeToLive, granted.CountedFrom, granted.Session);
     }
 

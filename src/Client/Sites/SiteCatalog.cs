@@ -13,7 +13,11 @@ public sealed class SiteCatalog
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    internal SiteCatalog(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
+    internal SiteCatalog(Dispatcher dispatcher, Requests requests) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+}
 
     /// <summary>Lists the sites, as the leader knows them.</summary>
     /// <param name="cancellation">Cancels the call.</param>

@@ -31,7 +31,11 @@ internal sealed class Claim : IAsyncDisposable
 
     internal Claim(SubscriptionCalls calls, string path, long id, TimeSpan term, List<SubscriptionEvent> events)
     {
-        (_calls, _path, _id, _term, Events) = (calls, path, id, term, events);
+        _calls = calls;
+_path = path;
+_id = id;
+_term = term;
+Events = events;
         _open = events.ToDictionary(taken => taken.Id, _ => false, StringComparer.Ordinal);
         _lost = new CancellationTokenSource(term, Time);
         Lost = _lost.Token;
@@ -92,7 +96,9 @@ internal sealed class Claim : IAsyncDisposable
             Retry[] again;
             lock (_lock)
             {
-                (done, again, released) = ([.. _done], [.. _again], [.. _released]);
+                done = [.. _done];
+again = [.. _again];
+released = [.. _released];
             }
 
             var verdicts = new Settlement(_id, OrNone(done), OrNone(again), OrNone(released));

@@ -57,7 +57,8 @@ public sealed partial class SubscriptionClient
         TakeOptions? options = null,
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var (read, taker) = (Reader(type, options), new Taker(_calls, _path, options ?? new()));
+        var read = Reader(type, options);
+var taker = new Taker(_calls, _path, options ?? new());
         while (true)
         {
             await using var claim = await taker.TakeAsync(taker.Most, cancellationToken);
@@ -113,11 +114,13 @@ public sealed partial class SubscriptionClient
         [EnumeratorCancellation] CancellationToken cancellationToken)
         where TEvent : TakenEvent
     {
-        var (taker, time) = (new Taker(_calls, _path, options ?? new()), _calls.Dispatcher.Time);
+        var taker = new Taker(_calls, _path, options ?? new());
+var time = _calls.Dispatcher.Time;
         for (var most = 1; ;)
         {
             await using var claim = await taker.TakeAsync(most, cancellationToken);
-            var (begun, count) = (time.GetTimestamp(), 0);
+            var begun = time.GetTimestamp();
+var count = 0;
             foreach (var taken in claim.Events)
             {
                 cancellationToken.ThrowIfCancellationRequested();

@@ -18,7 +18,9 @@ public sealed partial class SubscriptionClient
     internal SubscriptionClient(string name, SubscriptionCalls calls)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        (Name, _calls, _path) = (name, calls, $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}");
+        Name = name;
+_calls = calls;
+_path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     }
 
     /// <summary>Its name.</summary>

@@ -27,7 +27,10 @@ internal sealed class Taker
             throw new ArgumentOutOfRangeException(nameof(options), options.Most, "Most is from 1 to 1,000.");
         }
 
-        (_calls, _path, Most, _patience) = (calls, path, options.Most, Patiences.Of(options.Patience));
+        _calls = calls;
+_path = path;
+Most = options.Most;
+_patience = Patiences.Of(options.Patience);
         var machine = Environment.MachineName;
         _worker = Uri.EscapeDataString(options.Worker ?? string.Create(
             CultureInfo.InvariantCulture, $"{machine[..Math.Min(machine.Length, 50)]}-{Environment.ProcessId}"));
@@ -44,7 +47,8 @@ internal sealed class Taker
 
     internal async Task<Claim> TakeAsync(int most, CancellationToken cancellationToken)
     {
-        var (time, options) = (_calls.Dispatcher.Time, _calls.Dispatcher.Options);
+        var time = _calls.Dispatcher.Time;
+var options = _calls.Dispatcher.Options;
         var target = string.Create(
             CultureInfo.InvariantCulture, $"{_path}/take?worker={_worker}&most={most}&wait={_wait.TotalSeconds}s");
 
@@ -54,7 +58,8 @@ internal sealed class Taker
             StatesWait = false,
             Patience = _wait + (_calls.Patience < _wait ? _calls.Patience : _wait),
         };
-        var (answered, failures) = (time.GetTimestamp(), 0);
+        var answered = time.GetTimestamp();
+var failures = 0;
         while (true)
         {
             try
@@ -65,7 +70,8 @@ internal sealed class Taker
                     return claim;
                 }
 
-                (answered, failures) = (time.GetTimestamp(), 0);
+                answered = time.GetTimestamp();
+failures = 0;
             }
             catch (RaftClusterException failed) when (IsOutage(failed) && time.GetElapsedTime(answered) < _patience)
             {

@@ -41,7 +41,8 @@ internal static class DefinitionMerge
             before.Remove(name);
         }
 
-        var (there, stated) = (ColumnsOf(found) ?? [], ColumnsOf(wanted));
+        var there = ColumnsOf(found) ?? [];
+var stated = ColumnsOf(wanted);
         // A program that lacks some columns is an older build, so where both specify a value, the table's wins.
         var isOlder = there.Keys.Any(name => stated?.ContainsKey(name) != true);
         var merged = (JsonObject)before.DeepClone();

@@ -16,7 +16,9 @@ public sealed class RowChange
     private RowChange(string operation, string column, Action<Utf8JsonWriter> writeValue)
     {
         ArgumentException.ThrowIfNullOrEmpty(column);
-        (_operation, _column, _writeValue) = (operation, column, writeValue);
+        _operation = operation;
+_column = column;
+_writeValue = writeValue;
     }
 
     /// <summary>Adds to a <see cref="ColumnMerge.Sum"/> column.</summary>

@@ -17,9 +17,17 @@ public partial class TableCatalog
     private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected TableCatalog() => (_dispatcher, _requests) = (null!, null!);
+    protected TableCatalog() 
+{
+_dispatcher = null!;
+_requests = null!;
+}
 
-    internal TableCatalog(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
+    internal TableCatalog(Dispatcher dispatcher, Requests requests) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+}
 
     /// <summary>
     /// Creates a table, or adds what its definition lacks. Call it when a service starts: instances of different

@@ -6,7 +6,11 @@ public class TableClient
     private readonly RowCalls _rows;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected TableClient() => (Name, _rows) = (null!, null!);
+    protected TableClient() 
+{
+Name = null!;
+_rows = null!;
+}
 
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
     {

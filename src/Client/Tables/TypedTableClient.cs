@@ -20,12 +20,17 @@ public class TableClient<T>
     private readonly JsonTypeInfo<T> _type;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected TableClient() => (Rows, _type) = (null!, null!);
+    protected TableClient() 
+{
+Rows = null!;
+_type = null!;
+}
 
     internal TableClient(TableClient rows, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
-        (Rows, _type) = (rows, type);
+        Rows = rows;
+_type = type;
     }
 
     /// <summary>The same rows as JSON.</summary>

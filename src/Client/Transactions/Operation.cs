@@ -11,7 +11,11 @@ public abstract class Operation
     private readonly string _name;
     private readonly Action<Utf8JsonWriter> _write;
 
-    private protected Operation(string name, Action<Utf8JsonWriter> write) => (_name, _write) = (name, write);
+    private protected Operation(string name, Action<Utf8JsonWriter> write) 
+{
+_name = name;
+_write = write;
+}
 
     /// <summary>Reads up to 1,000 rows, including the effects of earlier operations in the transaction.</summary>
     /// <param name="table">Their table.</param>

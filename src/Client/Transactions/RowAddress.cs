@@ -10,7 +10,11 @@ namespace RaftCluster.Client;
 /// </summary>
 public readonly record struct RowAddress
 {
-    private RowAddress(string table, string key) => (Table, Key) = (table, key);
+    private RowAddress(string table, string key) 
+{
+Table = table;
+Key = key;
+}
 
     /// <summary>The table.</summary>
     public string Table { get; }

@@ -29,9 +29,17 @@ public class Transaction
     private readonly List<Operation> _else = [];
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected Transaction() => (_dispatcher, _requests) = (null!, null!);
+    protected Transaction() 
+{
+_dispatcher = null!;
+_requests = null!;
+}
 
-    internal Transaction(Dispatcher dispatcher, Requests requests) => (_dispatcher, _requests) = (dispatcher, requests);
+    internal Transaction(Dispatcher dispatcher, Requests requests) 
+{
+_dispatcher = dispatcher;
+_requests = requests;
+}
 
     /// <summary>Adds conditions: all must hold.</summary>
     /// <param name="conditions">The conditions.</param>

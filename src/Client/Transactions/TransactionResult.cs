@@ -18,8 +18,11 @@ public sealed class TransactionResult
 
     internal TransactionResult(byte[] json, TransactionBody body, IReadOnlyList<Operation> done)
     {
-        (Json, Succeeded, Revision) = (json, body.Succeeded, body.Revision);
-        (_results, _done) = (body.Results ?? [], done);
+        Json = json;
+Succeeded = body.Succeeded;
+Revision = body.Revision;
+        _results = body.Results ?? [];
+_done = done;
     }
 
     /// <summary>Whether all conditions held, so that <c>Then</c> was done and not <c>Else</c>.</summary>

@@ -19,13 +19,29 @@ internal static class HeaderText
     {
         var trimmed = text.AsSpan().Trim().Trim('\uFEFF').Trim();
         var wrong = trimmed.IndexOfAnyExceptInRange(' ', '~');
-        return wrong < 0
-            ? trimmed.Length == text.Length ? text : trimmed.ToString()
-            : throw new ArgumentException($"{what} has {Named(trimmed[wrong..])} as character {wrong + 1}: a header carries printable ASCII alone.");
+        if (wrong < 0)
+{
+return trimmed.Length == text.Length ? text : trimmed.ToString();
+}
+
+throw new ArgumentException($"{what} has {Named(trimmed[wrong..])} as character {wrong + 1}: a header carries printable ASCII alone.");
     }
 
     /// <summary>As <see cref="Of"/>; null for no text, or none but spaces.</summary>
-    internal static string? OrNone(string? text, string what) => text is null ? null : Of(text, what) is { Length: > 0 } some ? some : null;
+    internal static string? OrNone(string? text, string what) 
+{
+if (text is null)
+{
+return null;
+}
+
+if (Of(text, what) is { Length: > 0 } some)
+{
+return some;
+}
+
+return null;
+}
 
     /// <summary>Adds a header to a request, or to its body.</summary>
     /// <exception cref="ArgumentException">It can't carry the text.</exception>

@@ -35,9 +35,17 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
 
         // Only a committed configuration proves a removal, because the newest one may still be truncated.
         var committed = Committed;
-        return committed.Configuration.Find(caller) is not null ? new CallerStanding.Answered()
-            : committed.Index > 0 && knows <= committed.Index ? new CallerStanding.Removed(committed)
-            : new CallerStanding.Stranger();
+        if (committed.Configuration.Find(caller) is not null)
+{
+return new CallerStanding.Answered();
+}
+
+if (committed.Index > 0 && knows <= committed.Index)
+{
+return new CallerStanding.Removed(committed);
+}
+
+return new CallerStanding.Stranger();
     }
 }
 

@@ -86,8 +86,11 @@ internal static class ConfigurationCodec
 
     private static ConfiguredMember ReadMember(ref FrameReader reader)
     {
-        var (role, promotion) = ((MemberRole)reader.Byte(), (Promotion)reader.Byte());
-        var (id, url, peer) = (reader.Text(), reader.Text(), reader.Text());
+        var role = (MemberRole)reader.Byte();
+var promotion = (Promotion)reader.Byte();
+        var id = reader.Text();
+var url = reader.Text();
+var peer = reader.Text();
         if (!Enum.IsDefined(role) || !Enum.IsDefined(promotion) || !NodeName.IsValid(id)
             || Addresses.ReadUrl(url, out var readUrl) is not null || Addresses.ReadPeer(peer, out PeerAddress readPeer) is not null)
         {

@@ -27,8 +27,13 @@ internal sealed class ConfigurationStore
     // replaced under the lock, so that readers (every request and commit) do not wait for the disk during a write.
     private volatile ConfigurationAt[] _known;
 
-    private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop) =>
-        (_disk, _path, _known, _stop) = (disk, path, known, stop);
+    private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop) 
+{
+_disk = disk;
+_path = path;
+_known = known;
+_stop = stop;
+}
 
     private static ReadOnlySpan<byte> Magic => "RAFTCONF"u8;
 
@@ -226,7 +231,8 @@ internal sealed class ConfigurationStore
             var known = new List<ConfigurationAt>();
             for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]); left > 0; left--)
             {
-                var (index, term) = (reader.Int64(), reader.Int64());
+                var index = reader.Int64();
+var term = reader.Int64();
                 known.Add(new ConfigurationAt(index, term, ConfigurationCodec.Decode(reader.Bytes(reader.Length()))));
             }
 

@@ -39,9 +39,17 @@ internal sealed class HandOver(
 
         using (await _one.TakeAsync(cancellation).ConfigureAwait(false))
         {
-            return !raft.LeadsWithCommit ? new LeadershipResult.NotLeader()
-                : heir.IsRemote ? await ToAsync(heir, cancellation).ConfigureAwait(false)
-                : new LeadershipResult.Done(heir.Member);
+            if (!raft.LeadsWithCommit)
+{
+return new LeadershipResult.NotLeader();
+}
+
+if (heir.IsRemote)
+{
+return await ToAsync(heir, cancellation).ConfigureAwait(false);
+}
+
+return new LeadershipResult.Done(heir.Member);
         }
     }
 
@@ -74,7 +82,8 @@ internal sealed class HandOver(
 
     private async ValueTask<LeadershipResult> ToAsync(PeerMember heir, CancellationToken cancellation)
     {
-        var (id, term) = (heir.Member.Id, leaderTerm());
+        var id = heir.Member.Id;
+var term = leaderTerm();
         if (!IsNear(heir))
         {
             return new LeadershipResult.Refused($"{id} can't be reached");

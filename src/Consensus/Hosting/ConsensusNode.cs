@@ -15,8 +15,11 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     private readonly ConsensusOptions _options;
     private readonly ConsensusParts _parts;
 
-    private ConsensusNode(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time) =>
-        (_options, _parts) = (options, new ConsensusParts(options, storage, stop, loggers, time));
+    private ConsensusNode(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time) 
+{
+_options = options;
+_parts = new ConsensusParts(options, storage, stop, loggers, time);
+}
 
     /// <summary>Creates a node from its storage.</summary>
     /// <param name="options">The settings.</param>

@@ -21,7 +21,10 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public ConsensusParts(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider machineTime)
     {
-        var (log, votes, configurations, rows) = (storage.Log, storage.Votes, storage.Configurations, storage.Rows);
+        var log = storage.Log;
+var votes = storage.Votes;
+var configurations = storage.Configurations;
+var rows = storage.Rows;
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
         var stopOverRows = StopOverRows = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.NoteDamage(why) : why);
         var time = Clock = new ClusterClock(machineTime, options.MaximumClockSkew)
@@ -47,7 +50,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         var core = Core = new RaftCore(
             options, storage, to => new PeerLink(to, identity, options, clocks, logger), time, Random.Shared.NextDouble,
             stop, loggers);
-        var (raft, progress) = (core.Raft, core.Progress);
+        var raft = core.Raft;
+var progress = core.Progress;
 
         // The rows.
         var revisions = Revisions = new ProgressGate(rows.Applied.Revision);

@@ -45,9 +45,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Action<int, string> stop,
         ILoggerFactory loggers)
     {
-        (_options, _storage) = (options, storage);
-        var (self, log, votes, lists) = (options.Self.Id, storage.Log, storage.Votes, storage.Configurations);
-        var (logger, timeout) = (loggers.CreateLogger("RaftCluster.Consensus"), options.ElectionTimeout);
+        _options = options;
+_storage = storage;
+        var self = options.Self.Id;
+var log = storage.Log;
+var votes = storage.Votes;
+var lists = storage.Configurations;
+        var logger = loggers.CreateLogger("RaftCluster.Consensus");
+var timeout = options.ElectionTimeout;
 
         // The library's Raft on our log.
         var progress = Progress = new CommitProgress(storage.Applied.Index);
@@ -268,7 +273,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
         string leader, AppendRequest request, LogEntry[] entries, CancellationToken token)
     {
         // A deposed leader's request must not count as leader contact while it waits to be rejected.
-        var (isCurrent, isHeard) = (request.Term >= _storage.Votes.Term, false);
+        var isCurrent = request.Term >= _storage.Votes.Term;
+var isHeard = false;
         if (isCurrent)
         {
             Contact.Begin();

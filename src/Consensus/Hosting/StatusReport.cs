@@ -80,7 +80,8 @@ internal sealed class StatusReport(
         {
             var term = votes.Term;
             var leader = known.LeaderIn(term);
-            var (role, rebuilding) = (known.RoleUnder(leader), !rebuild.IsOver || setBack.Reason is not null);
+            var role = known.RoleUnder(leader);
+var rebuilding = !rebuild.IsOver || setBack.Reason is not null;
             var kept = Volatile.Read(ref _leadership);
             if (kept is null || kept.Role != role || !ReferenceEquals(kept.Leader, leader) || kept.Term != term
                 || kept.IsRebuilding != rebuilding)

@@ -21,7 +21,8 @@ internal static class DiskReader
         var start = 0L;
         for (var i = 0; i < offsets.Length; i++)
         {
-            var (at, index) = ((long)offsets[i], first + i);
+            var at = (long)offsets[i];
+var index = first + i;
             Load(segment, at, LogRecord.HeaderBytes, end, ref window, ref start);
             var bytes = window.Span[(int)(at - start)..];
             if (!LogRecord.TryReadHeader(bytes, segment.Salt, at, out var record))

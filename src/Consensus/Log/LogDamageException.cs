@@ -15,7 +15,11 @@ internal class LogDamageException : Exception
 
     /// <summary>Describes something that can't be read.</summary>
     protected LogDamageException(string path, long offset, string message)
-        : base(message) => (Path, Offset) = (path, offset);
+        : base(message) 
+{
+Path = path;
+Offset = offset;
+}
 
     public string Path { get; }
 

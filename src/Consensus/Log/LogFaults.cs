@@ -21,7 +21,8 @@ internal static class LogFaults
     /// <summary>Ends the process; or, when a test's delegate returns, makes the exception that callers get instead.</summary>
     public static LogFailedException Stop(Action<int, string> fatal, Exception thrown)
     {
-        var (code, message) = (CodeOf(thrown), MessageOf(thrown));
+        var code = CodeOf(thrown);
+var message = MessageOf(thrown);
         fatal(code, message);
         return new LogFailedException(code, message);
     }

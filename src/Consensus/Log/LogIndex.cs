@@ -48,7 +48,8 @@ internal sealed class LogIndex
     /// <summary>The segment that contains <paramref name="index"/>; null if there is none.</summary>
     public Segment? Find(long index)
     {
-        var (low, high) = (0, _segments.Count - 1);
+        var low = 0;
+var high = _segments.Count - 1;
         while (low <= high)
         {
             var middle = (low + high) >>> 1;

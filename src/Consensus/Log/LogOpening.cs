@@ -16,7 +16,8 @@ internal static class LogOpening
     /// <param name="mayBeGone">Whether a log without segments is expected although this node has voted: it was set aside.</param>
     public static SegmentWriter Prepare(IDisk disk, string folder, LogRecovery recovered, SegmentFactory factory, SegmentedLogOptions options, bool mayBeGone)
     {
-        var (index, terms) = (recovered.Index, recovered.Terms);
+        var index = recovered.Index;
+var terms = recovered.Terms;
         foreach (var segment in recovered.Void)
         {
             factory.Remove(segment);

@@ -11,7 +11,11 @@ internal sealed class LogRecovery
     private readonly IDisk _disk;
     private readonly string _folder;
 
-    private LogRecovery(IDisk disk, string folder) => (_disk, _folder) = (disk, folder);
+    private LogRecovery(IDisk disk, string folder) 
+{
+_disk = disk;
+_folder = folder;
+}
 
     /// <summary>Where every entry is.</summary>
     public LogIndex Index { get; } = new();
@@ -106,7 +110,9 @@ internal sealed class LogRecovery
 
         var scan = new SegmentScan(segment.File, segment.Salt);
         var limit = next?.Header.PreviousEnd ?? long.MaxValue;
-        var (at, proven, marked) = ((long)SegmentHeader.RecordsBegin, (long)SegmentHeader.RecordsBegin, false);
+        var at = (long)SegmentHeader.RecordsBegin;
+var proven = (long)SegmentHeader.RecordsBegin;
+var marked = false;
         while (at < limit && !marked && scan.TryRead(at, out var record))
         {
             proven = record.Synced;
@@ -127,7 +133,9 @@ internal sealed class LogRecovery
             // A mark is where the next entry goes and will be overwritten, so the tail starts after it.
             var tail = scan.JudgeTail(marked ? at + LogRecord.HeaderBytes : at);
             Require(tail != TailKind.Damaged, segment.File, at, "an unreadable record before others that were written after it was synced", Terms.Last + 1);
-            (End, ProvenEnd, IsTailSoiled) = (at, proven, tail == TailKind.Torn);
+            End = at;
+ProvenEnd = proven;
+IsTailSoiled = tail == TailKind.Torn;
         }
 
         segment.End = at;

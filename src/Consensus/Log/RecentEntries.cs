@@ -81,6 +81,7 @@ internal sealed class RecentEntries(long next, long maximumBytes)
             larger[i] = _ring[Slot(i)];
         }
 
-        (_ring, _start) = (larger, 0);
+        _ring = larger;
+_start = 0;
     }
 }

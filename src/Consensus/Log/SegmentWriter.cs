@@ -39,8 +39,18 @@ internal sealed class SegmentWriter
     /// synced.
     /// </param>
     public SegmentWriter(SegmentFactory factory, Segment active, long end, long lastIndex, long lastTerm, SegmentedLogOptions options)
-        => (_factory, _active, _end, _synced, _begunAt, _lastIndex, _lastTerm, _told, _note)
-            = (factory, active, end, end, end, lastIndex, lastTerm, options.Synced, options.Note);
+        
+{
+_factory = factory;
+_active = active;
+_end = end;
+_synced = end;
+_begunAt = end;
+_lastIndex = lastIndex;
+_lastTerm = lastTerm;
+_told = options.Synced;
+_note = options.Note;
+}
 
     /// <summary>Buffers a record. It is on disk after the next <see cref="Sync"/>.</summary>
     public Location Add(in LogEntry entry, long previousTerm)
@@ -66,7 +76,8 @@ internal sealed class SegmentWriter
         var location = new Location(_active, (uint)_end);
         _buffered += size;
         _end += size;
-        (_lastIndex, _lastTerm) = (entry.Index, entry.Term);
+        _lastIndex = entry.Index;
+_lastTerm = entry.Term;
         return location;
     }
 
@@ -127,7 +138,9 @@ internal sealed class SegmentWriter
     {
         _active = _factory.Begin(_active, index, term, _end, 0, anew: true);
         _end = _synced = _begunAt = SegmentHeader.RecordsBegin;
-        (_syncs, _lastIndex, _lastTerm) = (0, index, term);
+        _syncs = 0;
+_lastIndex = index;
+_lastTerm = term;
         return _active;
     }
 

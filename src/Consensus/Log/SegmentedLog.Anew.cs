@@ -24,7 +24,8 @@ public sealed partial class SegmentedLog
             _terms = new TermIndex(index, term);
             _recent = new RecentEntries(index + 1, _options.MemoryBytes);
             _waiters.TakeFrom(0, cutOff);
-            (_dropBefore, _dropAsked) = (0, false);
+            _dropBefore = 0;
+_dropAsked = false;
             Volatile.Write(ref _lastIndex, index);
             Volatile.Write(ref _syncedIndex, index);
             Volatile.Write(ref _firstIndex, index + 1);

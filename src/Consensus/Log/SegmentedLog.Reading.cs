@@ -48,7 +48,8 @@ public sealed partial class SegmentedLog
             var segment = _index.Find(next);
             Invariant.Holds(segment is not null, "what is not in memory is in a segment");
             var until = Math.Min(Math.Min(last, segment.Last), _recent.First - 1);
-            var (start, end) = (segment.OffsetOf(next), segment.End);
+            var start = segment.OffsetOf(next);
+var end = segment.End;
             var offsets = new List<uint> { start };
             for (var index = next + 1; ; index++)
             {

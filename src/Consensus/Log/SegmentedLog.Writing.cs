@@ -154,12 +154,15 @@ public sealed partial class SegmentedLog
                 _writerWaits = _waitsForPulse = false;
                 if (!woken && !_penIsOut && !HasWork && _batches == batches)
                 {
-                    (work, anew, _markedAfter) = (Work.Mark, null, batches);
+                    work = Work.Mark;
+anew = null;
+_markedAfter = batches;
                     return true;
                 }
             }
 
-            (work, anew) = (Work.Write, _anew);
+            work = Work.Write;
+anew = _anew;
             if (_failure is not null || (_stopping && _pending.Count == 0 && !_dropAsked && anew is null))
             {
                 return false;

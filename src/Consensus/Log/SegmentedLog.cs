@@ -28,9 +28,15 @@ public sealed partial class SegmentedLog : IRaftLog
     private SegmentedLog(
         LogRecovery recovered, SegmentFactory factory, SegmentWriter writer, SegmentedLogOptions options, Action<int, string> fatal)
     {
-        (_options, _fatal, _factory, _writer) = (options, fatal, factory, writer);
-        (_index, _terms) = (recovered.Index, recovered.Terms);
-        (_firstIndex, _lastIndex, _syncedIndex) = (_terms.Floor + 1, _terms.Last, _terms.Last);
+        _options = options;
+_fatal = fatal;
+_factory = factory;
+_writer = writer;
+        _index = recovered.Index;
+_terms = recovered.Terms;
+        _firstIndex = _terms.Floor + 1;
+_lastIndex = _terms.Last;
+_syncedIndex = _terms.Last;
         _recent = new RecentEntries(_lastIndex + 1, options.MemoryBytes);
         _thread = new Thread(WriteLoop) { IsBackground = true, Name = "raft-log" };
     }
@@ -162,7 +168,8 @@ public sealed partial class SegmentedLog : IRaftLog
             Invariant.Holds(index <= _syncedIndex + 1, "only what is synced is dropped from the log");
             if (index > _dropBefore)
             {
-                (_dropBefore, _dropAsked) = (index, true);
+                _dropBefore = index;
+_dropAsked = true;
                 WakeWriter();
             }
         }
@@ -223,10 +230,20 @@ public sealed partial class SegmentedLog : IRaftLog
         Invariant.Holds(length <= LogRecord.MaximumLength, "an entry fits into a record");
     }
 
-    private ValueTask<bool> WaitForSync(long index, bool onWriter) =>
-        index > _lastIndex ? new ValueTask<bool>(false)
-        : index <= _syncedIndex ? new ValueTask<bool>(true)
-        : _waiters.Add(index, onWriter).Task;
+    private ValueTask<bool> WaitForSync(long index, bool onWriter) 
+{
+if (index > _lastIndex)
+{
+return new ValueTask<bool>(false);
+}
+
+if (index <= _syncedIndex)
+{
+return new ValueTask<bool>(true);
+}
+
+return _waiters.Add(index, onWriter).Task;
+}
 
     /// <summary>Adds those of a leader's entries that the log lacks, and truncates conflicting ones.</summary>
     /// <returns>The waiters for truncated entries; null for none.</returns>
@@ -279,7 +296,8 @@ public sealed partial class SegmentedLog : IRaftLog
     private void CheckConsecutive(ReadOnlySpan<LogEntry> entries)
     {
         Invariant.Holds(entries[0].Index <= _lastIndex + 1, "entries follow the log without a gap");
-        var (next, term) = (entries[0].Index, _terms.TermAt(entries[0].Index - 1) ?? 0);
+        var next = entries[0].Index;
+var term = _terms.TermAt(entries[0].Index - 1) ?? 0;
         foreach (ref readonly var entry in entries)
         {
             Invariant.Holds(entry.Index == next++, "a leader's entries have consecutive indexes");

@@ -29,7 +29,8 @@ internal sealed class TermIndex
             return index == 0 ? 0 : null;
         }
 
-        var (low, high) = (0, _runs.Count - 1);
+        var low = 0;
+var high = _runs.Count - 1;
         if (index >= _runs[high].First)
         {
             return _runs[high].Term;

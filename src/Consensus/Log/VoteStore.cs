@@ -19,7 +19,11 @@ public sealed class VoteStore : IVoteStore
     // hangs.
     private volatile Saved _saved = new(default);
 
-    private VoteStore(IDiskFile file, Action<int, string> fatal) => (_file, _fatal) = (file, fatal);
+    private VoteStore(IDiskFile file, Action<int, string> fatal) 
+{
+_file = file;
+_fatal = fatal;
+}
 
     /// <inheritdoc/>
     public long Term => _saved.Vote.Term;

@@ -65,7 +65,8 @@ internal sealed partial class MembershipChanges(
     {
         get
         {
-            var (term, newest) = (persistent.LeaderTerm, configurations.Newest(log));
+            var term = persistent.LeaderTerm;
+var newest = configurations.Newest(log);
             return new MembershipView(
                 newest.Configuration,
                 newest.Index <= progress.Committed,

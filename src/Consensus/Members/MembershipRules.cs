@@ -222,10 +222,22 @@ internal sealed class MembershipRules(TimeSpan silence, long reach)
         }
 
         var next = view.Current.With(altered);
-        return altered.IsVoter == old.IsVoter ? new MembershipDecision.Propose(next)
-            : !altered.IsVoter ? DecideVoters(view, old, next)
-            : IsWell(view, old.Id) ? DecideVoters(view, leaving: null, next)
-            : Refuse(
+        if (altered.IsVoter == old.IsVoter)
+{
+return new MembershipDecision.Propose(next);
+}
+
+if (!altered.IsVoter)
+{
+return DecideVoters(view, old, next);
+}
+
+if (IsWell(view, old.Id))
+{
+return DecideVoters(view, leaving: null, next);
+}
+
+return Refuse(
                 MembershipRefusal.LearnerBehind,
                 $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {reach} entries may be lacking");
     }

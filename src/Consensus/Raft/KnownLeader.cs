@@ -10,7 +10,10 @@ internal sealed class KnownLeader
 
     public KnownLeader(ConsensusOptions options, RaftNode raft, PersistentLog persistent, PeerTable peers)
     {
-        (_options, _raft, _persistent, _peers) = (options, raft, persistent, peers);
+        _options = options;
+_raft = raft;
+_persistent = persistent;
+_peers = peers;
         Watch = new LeaderWatch(() => Leader);
     }
 
@@ -39,11 +42,25 @@ internal sealed class KnownLeader
     /// </summary>
     public Member? LeaderIn(long term) => Leader is { } leader && (leader.Id != _options.Self.Id || _persistent.LeaderTerm == term) ? leader : null;
 
-    public Role RoleUnder(Member? leader) =>
-        leader?.Id == _options.Self.Id ? Role.Leader
-        : !_peers.LocalVotes ? Role.Learner
-        : leader is null && _persistent.VotedForSelf ? Role.Candidate
-        : Role.Follower;
+    public Role RoleUnder(Member? leader) 
+{
+if (leader?.Id == _options.Self.Id)
+{
+return Role.Leader;
+}
+
+if (!_peers.LocalVotes)
+{
+return Role.Learner;
+}
+
+if (leader is null && _persistent.VotedForSelf)
+{
+return Role.Candidate;
+}
+
+return Role.Follower;
+}
 
     /// <summary>Waits while this node is elected and has committed nothing in its term yet.</summary>
     public async ValueTask WaitWhileElectedAsync(CancellationToken cancellation)

@@ -244,10 +244,12 @@ internal sealed partial class PeerMember(
         var known = MatchIndex(term);
         if (known > previousIndex && known <= range.Last && range.Log.TermAt(known) is { } knownTerm)
         {
-            (previousIndex, previousTerm) = (known, knownTerm);
+            previousIndex = known;
+previousTerm = knownTerm;
         }
 
-        var (goneBack, isAsked) = (false, false);
+        var goneBack = false;
+var isAsked = false;
         while (true)
         {
             var first = previousIndex + 1;
@@ -287,7 +289,9 @@ internal sealed partial class PeerMember(
                     // The member only lacks entries, as every follower lacks a new leader's first one. Retry from its
                     // last entry here. Reporting it to the library would end the round, and the next one waits for a
                     // heartbeat interval, or for a member that hangs.
-                    (previousIndex, previousTerm, goneBack) = (reply.LastIndex, lastTerm, true);
+                    previousIndex = reply.LastIndex;
+previousTerm = lastTerm;
+goneBack = true;
                     continue;
                 }
 
@@ -297,7 +301,8 @@ internal sealed partial class PeerMember(
 
             if (entries.Count > 0)
             {
-                (previousIndex, previousTerm) = (entries[^1].Index, entries[^1].Term);
+                previousIndex = entries[^1].Index;
+previousTerm = entries[^1].Term;
             }
 
             RaiseMatch(term, previousIndex, reply);

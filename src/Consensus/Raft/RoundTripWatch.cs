@@ -34,7 +34,8 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
         if (_slow >= SlowInARow && (_warnedAt is not { } at || time.GetElapsedTime(at) >= _betweenWarnings))
         {
             _warnedAt = time.GetTimestamp();
-            var (trip, timeout) = ((long)took.TotalMilliseconds, (long)options.ElectionTimeout.TotalMilliseconds);
+            var trip = (long)took.TotalMilliseconds;
+var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
             Log.TooSlow(logger, member, trip, timeout, trip * 4);
         }
     }

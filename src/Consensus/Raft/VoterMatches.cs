@@ -86,7 +86,8 @@ internal sealed class VoterMatches
     {
         lock (_change)
         {
-            var (term, others) = (_currentTerm(), _others());
+            var term = _currentTerm();
+var others = _others();
             if (_known.Term < term || !_known.Others.AsSpan().SequenceEqual(others.AsSpan()))
             {
                 var before = _known;

@@ -23,7 +23,8 @@ internal sealed class QuorumProbe(
     /// <param name="committed">The commit index, taken before the call.</param>
     public async ValueTask<bool> TryProveAsync(long committed)
     {
-        var (term, members) = (raft.Term, configurations.Newest(log));
+        var term = raft.Term;
+var members = configurations.Newest(log);
         if (members.Index > committed || log.TermAt(committed) != term || !raft.IsLeading
             || Choose(members.Configuration, term, committed) is not { } chosen)
         {
@@ -81,7 +82,8 @@ internal sealed class QuorumProbe(
                 if (member.IsVoter && peers.Find(member.Id) is { IdleRoundTrip: { } trip } peer && trip <= nearest
                     && peer.MatchIndex(term) >= committed && Array.IndexOf(chosen, peer, 0, at) < 0)
                 {
-                    (chosen[at], nearest) = (peer, trip);
+                    chosen[at] = peer;
+nearest = trip;
                 }
             }
 

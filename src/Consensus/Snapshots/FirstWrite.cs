@@ -25,7 +25,9 @@ internal sealed class FirstWrite
     /// <exception cref="DiskException">The disk failed.</exception>
     public FirstWrite(IDisk disk, string data, IRaftLog log)
     {
-        (_disk, _path, _log) = (disk, Path.Combine(data, FileName), log);
+        _disk = disk;
+_path = Path.Combine(data, FileName);
+_log = log;
         if (SmallFile.Read(disk, _path) is not { } bytes)
         {
             return;

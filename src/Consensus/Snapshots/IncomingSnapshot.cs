@@ -17,8 +17,13 @@ internal sealed class IncomingSnapshot : IDisposable
     private readonly IDisk _disk;
     private IDiskFile? _open;
 
-    private IncomingSnapshot(IDisk disk, string folder, SnapshotManifest manifest, int file) =>
-        (_disk, Folder, Manifest, File) = (disk, folder, manifest, file);
+    private IncomingSnapshot(IDisk disk, string folder, SnapshotManifest manifest, int file) 
+{
+_disk = disk;
+Folder = folder;
+Manifest = manifest;
+File = file;
+}
 
     public string Folder { get; }
 
@@ -94,7 +99,8 @@ internal sealed class IncomingSnapshot : IDisposable
         file.Rename(Path.Combine(Folder, name));
         file.Dispose();
         _disk.SyncFolder(Folder);
-        (_open, Offset) = (null, 0);
+        _open = null;
+Offset = 0;
         File++;
     }
 }

@@ -88,7 +88,8 @@ internal sealed partial class LogCompactor(
             log.DropBefore(cut);
         }
 
-        (_index, _at) = (persisted.Index, time.GetTimestamp());
+        _index = persisted.Index;
+_at = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
         Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(cut, before), log.LastIndex);
     }

@@ -17,8 +17,14 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     private readonly VoteStore _votes;
     private readonly SegmentedLog _log;
 
-    private NodeStorage(StoreFolders folders, ConfigurationStore configurations, RowStore rows, VoteStore votes, SegmentedLog log) =>
-        (Folders, Configurations, Rows, _votes, _log) = (folders, configurations, rows, votes, log);
+    private NodeStorage(StoreFolders folders, ConfigurationStore configurations, RowStore rows, VoteStore votes, SegmentedLog log) 
+{
+Folders = folders;
+Configurations = configurations;
+Rows = rows;
+_votes = votes;
+_log = log;
+}
 
     /// <summary>The rows.</summary>
     public RowStore Rows { get; }

@@ -70,7 +70,10 @@ internal sealed record SnapshotManifest(
     {
         var reader = new FrameReader(bytes);
         var id = reader.UInt128();
-        var (index, term, revision, time) = (reader.Int64(), reader.Int64(), reader.Int64(), reader.Int64());
+        var index = reader.Int64();
+var term = reader.Int64();
+var revision = reader.Int64();
+var time = reader.Int64();
         var position = new AppliedPosition(index, term, revision, reader.Hash(), time);
         var count = reader.Int64();
         if (index < 1 || term < 1 || count < 1 || count > reader.Remaining / 10)
@@ -93,7 +96,8 @@ internal sealed record SnapshotManifest(
             files.Add(file);
         }
 
-        var (configurationIndex, configurationTerm) = (reader.Int64(), reader.Int64());
+        var configurationIndex = reader.Int64();
+var configurationTerm = reader.Int64();
         var configuration = ConfigurationCodec.Decode(reader.Bytes(reader.Length()));
         return reader.Remaining == 0 && configurationIndex >= 0 && configurationIndex <= index
             ? new SnapshotManifest(

@@ -90,7 +90,8 @@ internal sealed partial class SnapshotReceiver(
     /// <summary>Checks the free space. The old rows stay until the new ones are complete, so both must fit.</summary>
     private string? RefuseRoom(long missing)
     {
-        var (room, lacked) = (Room?.Invoke(), _lacksRoom);
+        var room = Room?.Invoke();
+var lacked = _lacksRoom;
         var needed = missing + (room?.Margin ?? 0);
         _lacksRoom = missing > 0 && room?.Free < needed;
         if (!_lacksRoom)
@@ -184,14 +185,25 @@ internal sealed partial class SnapshotReceiver(
         return failed;
     }
 
-    private string? Refusal(long term, UInt128 id) =>
-        term < currentTerm() ? $"term {term} has ended"
-        : folders.Incoming?.Manifest.Id != id ? "that snapshot was not begun here"
-        : null;
+    private string? Refusal(long term, UInt128 id) 
+{
+if (term < currentTerm())
+{
+return $"term {term} has ended";
+}
+
+if (folders.Incoming?.Manifest.Id != id)
+{
+return "that snapshot was not begun here";
+}
+
+return null;
+}
 
     private void Note(IncomingSnapshot incoming)
     {
-        var (received, total) = (incoming.Received, incoming.Manifest.Bytes);
+        var received = incoming.Received;
+var total = incoming.Manifest.Bytes;
         Progress = new SnapshotProgress(incoming.Manifest.Position.Index, received, total);
         var tenths = total == 0 ? 10 : (int)(received * 10 / total);
         if (tenths > _tenths)

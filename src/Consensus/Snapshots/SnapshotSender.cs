@@ -58,7 +58,8 @@ internal sealed partial class SnapshotSender(
             try
             {
                 await SendAsync(copy, term, _disposing.Token).ConfigureAwait(false);
-                (_begun, _pause) = (null, TimeSpan.Zero);
+                _begun = null;
+_pause = TimeSpan.Zero;
             }
             finally
             {
@@ -71,7 +72,8 @@ internal sealed partial class SnapshotSender(
             // a copy reads all rows, so pause long enough to spend at most a tenth of the time on that.
             shelf.Expire(_begun!);
             var rest = time.GetElapsedTime(startedAt) * 10;
-            (_begun, _pause) = (null, rest > _longestPause ? rest : _longestPause);
+            _begun = null;
+_pause = rest > _longestPause ? rest : _longestPause;
             measures.SnapshotsBroken.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
@@ -105,7 +107,8 @@ internal sealed partial class SnapshotSender(
         }
         finally
         {
-            (Progress, _endedAt) = (null, time.GetTimestamp());
+            Progress = null;
+_endedAt = time.GetTimestamp();
             Volatile.Write(ref _running, 0);
         }
     }
@@ -113,7 +116,8 @@ internal sealed partial class SnapshotSender(
     private async Task SendAsync(ShelvedSnapshot copy, long term, CancellationToken token)
     {
         var manifest = copy.Manifest;
-        var (begunAt, total) = (time.GetTimestamp(), manifest.Bytes);
+        var begunAt = time.GetTimestamp();
+var total = manifest.Bytes;
         var reply = await AskAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token).ConfigureAwait(false);
         Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, Sent(manifest, reply));
         while (reply.Answer == SnapshotAnswer.GoOn)
@@ -155,7 +159,8 @@ internal sealed partial class SnapshotSender(
     private async Task<SnapshotReply> SendFileAsync(
         ShelvedSnapshot copy, SnapshotReply wanted, long term, CancellationToken token)
     {
-        var (manifest, number) = (copy.Manifest, wanted.File);
+        var manifest = copy.Manifest;
+var number = wanted.File;
         if (number < 0 || number >= manifest.Files.Length || wanted.Offset < 0 || wanted.Offset > manifest.Files[number].Length)
         {
             throw new SnapshotRefusedException($"{to.Id} wants byte {wanted.Offset} of file {number}, which the snapshot has not");

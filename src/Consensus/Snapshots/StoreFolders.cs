@@ -30,7 +30,12 @@ internal sealed class StoreFolders
     private readonly Lock _pointing = new();
     private readonly HashSet<string> _stillRead = [];
 
-    private StoreFolders(IDisk disk, string data, StorePointer pointer) => (_disk, _data, Pointer) = (disk, data, pointer);
+    private StoreFolders(IDisk disk, string data, StorePointer pointer) 
+{
+_disk = disk;
+_data = data;
+Pointer = pointer;
+}
 
     public StorePointer Pointer { get; private set; }
 

@@ -108,7 +108,10 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         }
 
         var reader = new FrameReader(bytes[12..^8]);
-        var (phase, index, term, folder) = ((RebuildPhase)reader.Byte(), reader.Int64(), reader.Int64(), reader.Text());
+        var phase = (RebuildPhase)reader.Byte();
+var index = reader.Int64();
+var term = reader.Int64();
+var folder = reader.Text();
         var reason = Encoding.UTF8.GetString(reader.Bytes(reader.Length()));
         return new StorePointer(folder, index, term, phase, reason);
     }

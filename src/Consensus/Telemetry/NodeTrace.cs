@@ -30,7 +30,8 @@ internal static class NodeTrace
     /// <returns>Null when the request names no trace, and there is neither a listener nor a log.</returns>
     public static Activity? BeginRequest(IHeaderDictionary headers, bool isLogged)
     {
-        var (parent, state) = (headers.TraceParent, headers.TraceState);
+        var parent = headers.TraceParent;
+var state = headers.TraceState;
         if (!isLogged && parent.Count == 0 && !IsOn)
         {
             return null;
@@ -70,7 +71,8 @@ internal static class NodeTrace
     /// <param name="time">The clock.</param>
     public static void Tell(string name, Activity parent, long begun, long ended, TimeProvider time)
     {
-        var (now, stamp) = (time.GetUtcNow().UtcDateTime, time.GetTimestamp());
+        var now = time.GetUtcNow().UtcDateTime;
+var stamp = time.GetTimestamp();
         using var step = _source.StartActivity(
             name, ActivityKind.Internal, parent.Context, startTime: now - time.GetElapsedTime(begun, stamp));
         _ = step?.SetEndTime(now - time.GetElapsedTime(ended, stamp));

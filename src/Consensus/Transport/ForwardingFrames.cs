@@ -209,7 +209,8 @@ internal static class ForwardingFrames
         var answer = (Answer)reader.Byte();
         if (answer is Answer.Done or Answer.Replayed or Answer.KeyReused)
         {
-            var (index, term) = (reader.Int64(), reader.Int64());
+            var index = reader.Int64();
+var term = reader.Int64();
             return new Proposal.Done(
                 answer switch
                 {

@@ -191,7 +191,10 @@ internal static partial class Frame
     public static (AppendRequest Request, LogEntry[] Entries) ReadAppend(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
-        var (term, previousIndex, previousTerm, committed) = (reader.Int64(), reader.Int64(), reader.Int64(), reader.Int64());
+        var term = reader.Int64();
+var previousIndex = reader.Int64();
+var previousTerm = reader.Int64();
+var committed = reader.Int64();
         var state = new StateAt(reader.Int64(), reader.Hash());
         var count = reader.Int64();
         if (count < 0 || count > reader.Remaining / EntryHeadLength)
@@ -202,7 +205,9 @@ internal static partial class Frame
         var entries = count == 0 ? [] : new LogEntry[count];
         for (var at = 0; at < entries.Length; at++)
         {
-            var (entryTerm, kind, length) = (reader.Int64(), (LogEntryKind)reader.Byte(), reader.Length());
+            var entryTerm = reader.Int64();
+var kind = (LogEntryKind)reader.Byte();
+var length = reader.Length();
             entries[at] = new LogEntry(previousIndex + 1 + at, entryTerm, kind, body.Slice(reader.Position, length));
             reader.Skip(length);
         }

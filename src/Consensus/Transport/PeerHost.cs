@@ -121,7 +121,8 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         {
             if (_lookup is null || (_lookup.IsCompleted && time.GetElapsedTime(_askedAt) >= Fresh))
             {
-                (_lookup, _askedAt) = (AskAsync(), time.GetTimestamp());
+                _lookup = AskAsync();
+_askedAt = time.GetTimestamp();
             }
 
             lookup = _lookup;

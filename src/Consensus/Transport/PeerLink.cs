@@ -25,7 +25,8 @@ internal sealed class PeerLink : IPeerLink
 
     public PeerLink(Member to, PeerIdentity identity, ConsensusOptions options, PeerClocks clocks, ILogger logger)
     {
-        (_to, _clocks) = (to.Id, clocks);
+        _to = to.Id;
+_clocks = clocks;
         to = to with { Peer = options.Route(to) };
         var host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
@@ -142,7 +143,11 @@ internal sealed class PeerLink : IPeerLink
         _proposals.Dispose();
     }
 
-    private void Welcomed(Frame.WelcomeBody welcome) => (_stateVersion, _protocol) = (welcome.StateVersion, welcome.Protocol);
+    private void Welcomed(Frame.WelcomeBody welcome) 
+{
+_stateVersion = welcome.StateVersion;
+_protocol = welcome.Protocol;
+}
 
     private static VoteReply ReadVoteReply(ReadOnlyMemory<byte> body)
     {

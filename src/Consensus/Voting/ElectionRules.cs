@@ -206,7 +206,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         _leads = view.Leads;
         if (view.Leads || view.HeardAt != _heardAt)
         {
-            (_heardAt, _failures, _pausedUntil) = (view.HeardAt, 0, default);
+            _heardAt = view.HeardAt;
+_failures = 0;
+_pausedUntil = default;
             _electingUntil = IsCleared(view, now) ? _electingUntil : default;
         }
 
@@ -300,19 +302,22 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             { Deadline = poll.Deadline });
         }
 
-        (_poll, _electingUntil) = (null, now + timeout);
+        _poll = null;
+_electingUntil = now + timeout;
         return new Step.Count(poll.Request.Term, poll.Votes);
     }
 
     private void Clear(VoteKind kind, in NodeView view, TimeSpan now)
     {
         _clearance = new Clearance(view.Term, kind, view.HeardAt, now + timeout);
-        (_poll, _electingUntil) = (null, now + (timeout * 2));
+        _poll = null;
+_electingUntil = now + (timeout * 2);
     }
 
     private void Lose(Poll poll, in NodeView view, TimeSpan now)
     {
-        (_poll, _electingUntil) = (null, default);
+        _poll = null;
+_electingUntil = default;
         if (poll.Kind == PollKind.RollCall)
         {
             _pausedUntil = now + _betweenRollCalls;

@@ -78,7 +78,8 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// <summary>Whether it is won; null while it is open.</summary>
     public bool? IsWon(TimeSpan now)
     {
-        var (yes, missing) = (Votes.Length, others.Length - _ballots.Count);
+        var yes = Votes.Length;
+var missing = others.Length - _ballots.Count;
         var waitsForAll = now < WaitsForAllUntil;
         if (yes + missing < majority || IsVetoed(waitsForAll))
         {

@@ -41,7 +41,9 @@ internal sealed class EntryRoom(
     public int Judge(ReadOnlySpan<PendingProposal> waiting, bool isApplied)
     {
         // Fast path: accept the proposals whose worst-case costs fit together, without reading rows.
-        var (disk, count, worst) = (Look(anew: false), 0, 0L);
+        var disk = Look(anew: false);
+var count = 0;
+var worst = 0L;
         while (!disk.IsLow && count < waiting.Length && (worst += waiting[count].WorstCost) <= disk.Together)
         {
             count++;

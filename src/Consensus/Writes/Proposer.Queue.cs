@@ -19,7 +19,8 @@ internal sealed partial class Proposer
             }
 
             _underWay++;
-            var (next, bytes) = (new List<PendingProposal>(_waiting.Count), 0L);
+            var next = new List<PendingProposal>(_waiting.Count);
+var bytes = 0L;
             foreach (var proposal in _waiting)
             {
                 bytes += proposal.Transaction.Length;

@@ -66,7 +66,9 @@ public static class RaftClusterBuilderExtensions
     private static string AddNode(
         IResourceBuilder<RaftClusterResource> cluster, Place place, List<Place> all, string? dataFolder)
     {
-        var (builder, name, command) = (cluster.ApplicationBuilder, cluster.Resource.Name, NodeCommand.Find());
+        var builder = cluster.ApplicationBuilder;
+var name = cluster.Resource.Name;
+var command = NodeCommand.Find();
         string[] arguments =
         [
             .. command.Arguments,

@@ -90,7 +90,8 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
 
     private async Task CreateAsync(CancellationToken cancellationToken)
     {
-        var (table, once) = (new TableDefinition { Leaderless = new() }, _write with { When = Precondition.Absent });
+        var table = new TableDefinition { Leaderless = new() };
+var once = _write with { When = Precondition.Absent };
         try
         {
             _ = await client.Tables.DefineAsync(name, table, once, cancellationToken);

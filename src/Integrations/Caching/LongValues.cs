@@ -36,7 +36,8 @@ internal sealed class LongValues(CacheTable table)
     internal async Task<CacheRow> WriteAsync(
         CacheKey key, CacheRow whole, long now, CancellationToken cancellationToken)
     {
-        var (value, life) = (whole.Value, whole.Expiry.TimeToLive(now, Longer));
+        var value = whole.Value;
+var life = whole.Expiry.TimeToLive(now, Longer);
         var parts = (value.Length + PartLength - 1) / PartLength;
         var entry = whole with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = parts };
         See(key);

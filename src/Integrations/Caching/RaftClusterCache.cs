@@ -37,7 +37,9 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         }
 
         _table = new CacheTable(client, stated.Table, stated.Timeout);
-        (_longValues, _instance, _time) = (new(_table), stated.InstanceName, timeProvider ?? TimeProvider.System);
+        _longValues = new(_table);
+_instance = stated.InstanceName;
+_time = timeProvider ?? TimeProvider.System;
     }
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
@@ -213,7 +215,9 @@ public sealed class RaftClusterCache : IBufferDistributedCache
                 return;
             }
 
-            (row, entry, token) = (newer.Row, newer.Entry, CancellationToken.None);
+            row = newer.Row;
+entry = newer.Entry;
+token = CancellationToken.None;
         }
     }
 

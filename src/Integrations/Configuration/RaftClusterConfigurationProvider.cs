@@ -139,7 +139,8 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     private async Task<(ConfigurationRows Rows, long Next)> ListAsync(CancellationToken stopped)
     {
-        var (before, rows) = (_rows ?? ConfigurationRows.None, ConfigurationRows.None);
+        var before = _rows ?? ConfigurationRows.None;
+var rows = ConfigurationRows.None;
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
         RangePage? page = null;
         do
@@ -226,8 +227,10 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
                 ReportNewClashes(rows);
             }
 
-            var (before, now) = (Data, rows.Flatten());
-            (_rows, Data) = (rows, now);
+            var before = Data;
+var now = rows.Flatten();
+            _rows = rows;
+Data = now;
             return before.Count != now.Count || !now.All(before.Contains);
         }
     }

@@ -23,7 +23,9 @@ internal sealed class LockPlace
             throw new ArgumentOutOfRangeException(nameof(options), options.Expiry, RaftClusterLockOptions.Rule);
         }
 
-        (Name, Client, Options) = (SafeName(name), client, new LockOptions { TimeToLive = options.Expiry });
+        Name = SafeName(name);
+Client = client;
+Options = new LockOptions { TimeToLive = options.Expiry };
     }
 
     internal string Name { get; }

@@ -17,7 +17,8 @@ public sealed class RaftClusterDistributedLock : IDistributedLock
         string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {
         var place = new LockPlace(name, client, options);
-        (Name, _lock) = (name, new Acquisition(name, place.TryAcquireAsync));
+        Name = name;
+_lock = new Acquisition(name, place.TryAcquireAsync);
     }
 
     /// <inheritdoc/>

@@ -19,7 +19,8 @@ public sealed class RaftClusterDistributedSemaphore : IDistributedSemaphore
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
         var queue = new TicketQueue(new LockPlace(name, client, options), "semaphore");
-        (Name, MaxCount) = (name, maxCount);
+        Name = name;
+MaxCount = maxCount;
         _ticket = new Acquisition(name, queue.Of("ticket", ahead => ahead.Count() < maxCount));
     }
 

@@ -10,7 +10,11 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
 {
     private LockHandle? _held;
 
-    internal RaftClusterLockHandle(LockHandle held) => (_held, Fence) = (held, held.Fence);
+    internal RaftClusterLockHandle(LockHandle held) 
+{
+_held = held;
+Fence = held.Fence;
+}
 
     /// <summary>Releases an unreachable handle, which would otherwise be renewed forever.</summary>
     ~RaftClusterLockHandle() => _ = ReleaseAsync();

@@ -28,7 +28,8 @@ public sealed class TestCluster : IAsyncDisposable
             .Select(i => (Id: $"n{i + 1}", Http: $"http://127.0.0.1:{ports[i]}", Peer: $"127.0.0.1:{ports[nodes + i]}"))
             .ToList();
         var members = string.Join(',', places.Select(place => $"{place.Id}={place.Http}/{place.Peer}"));
-        (_timeout, _folder) = (options.Timeout, Directory.CreateTempSubdirectory("raftcluster-"));
+        _timeout = options.Timeout;
+_folder = Directory.CreateTempSubdirectory("raftcluster-");
         Nodes = places.ConvertAll(place => new TestClusterNode(this, place.Id, new Uri(place.Http), command.FileName,
         [
             .. command.Arguments,

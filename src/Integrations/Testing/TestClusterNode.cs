@@ -16,7 +16,9 @@ public sealed class TestClusterNode
     internal TestClusterNode(
         TestCluster cluster, string id, Uri endpoint, string program, IEnumerable<string> arguments)
     {
-        (_cluster, Id, Endpoint) = (cluster, id, endpoint);
+        _cluster = cluster;
+Id = id;
+Endpoint = endpoint;
         _start = new ProcessStartInfo(program, arguments)
         {
             // The node ends when this pipe does, however the test ends.

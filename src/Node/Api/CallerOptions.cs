@@ -64,7 +64,23 @@ internal class CallerOptions
     public virtual bool StatesDurability => false;
 
     /// <summary>The name of the conditional header that is specified; null for none.</summary>
-    public string? Condition => IfMatch is not null ? HeaderNames.IfMatch : IfNoneMatch is not null ? HeaderNames.IfNoneMatch : null;
+    public string? Condition 
+{
+get
+{
+if (IfMatch is not null)
+{
+return HeaderNames.IfMatch;
+}
+
+if (IfNoneMatch is not null)
+{
+return HeaderNames.IfNoneMatch;
+}
+
+return null;
+}
+}
 
     /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }
@@ -72,10 +88,23 @@ internal class CallerOptions
     public ReadFreshness ReadFreshness => new(Consistency, SeenRevision, MaxStaleness);
 
     /// <summary>What must be true of the row.</summary>
-    public Precondition When =>
-        IfMatch is { } match ? match.IfMatch()
-        : IfNoneMatch is { } none ? none.IfNoneMatch()
-        : Precondition.None;
+    public Precondition When 
+{
+get
+{
+if (IfMatch is { } match)
+{
+return match.IfMatch();
+}
+
+if (IfNoneMatch is { } none)
+{
+return none.IfNoneMatch();
+}
+
+return Precondition.None;
+}
+}
 
     /// <summary>Makes the read linearizable, whatever the caller specified.</summary>
     public void ReadNewest() => Consistency = ReadConsistency.Linearizable;

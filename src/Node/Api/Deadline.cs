@@ -17,8 +17,13 @@ internal readonly struct Deadline : IDisposable
     private readonly long _begun;
     private readonly TimeSpan _wait;
 
-    private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait) =>
-        (_source, _time, _begun, _wait) = (source, time, time.GetTimestamp(), wait);
+    private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait) 
+{
+_source = source;
+_time = time;
+_begun = time.GetTimestamp();
+_wait = wait;
+}
 
     /// <summary>Starts a deadline that expires after <paramref name="wait"/>.</summary>
     public static Deadline Start(TimeSpan wait, TimeProvider time)

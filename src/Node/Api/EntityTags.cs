@@ -86,9 +86,17 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
     public Precondition IfNoneMatch()
     {
         var revisions = Weak.IsEmpty ? Strong : Strong.AddRange(Weak);
-        return Any ? Precondition.Absent
-            : revisions.IsEmpty ? Precondition.None
-            : new Precondition(PreconditionKind.RevisionNotIn, revisions);
+        if (Any)
+{
+return Precondition.Absent;
+}
+
+if (revisions.IsEmpty)
+{
+return Precondition.None;
+}
+
+return new Precondition(PreconditionKind.RevisionNotIn, revisions);
     }
 
     /// <summary>Accepts only the canonical form of a revision: "042" is a different tag from "42".</summary>

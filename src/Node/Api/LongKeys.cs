@@ -42,7 +42,9 @@ internal sealed class LongKeys
         {
             if (_taken > Most / Measurements || node.Time.GetElapsedTime(_measuredAt) > _fresh)
             {
-                (_measured, _measuredAt, _taken) = (node.Store.MemoryOfFiles, node.Time.GetTimestamp(), 0);
+                _measured = node.Store.MemoryOfFiles;
+_measuredAt = node.Time.GetTimestamp();
+_taken = 0;
             }
 
             if (_measured <= Most)

@@ -36,7 +36,8 @@ internal static class Proposals
     public static async ValueTask<Decision> DecideAsync(
         RequestContext request, Change change, IdempotencyOptions? key, Deadline deadline, bool held = false)
     {
-        var (node, options) = (request.Node, request.Options);
+        var node = request.Node;
+var options = request.Options;
         var isCurrent = false;
         while (true)
         {
@@ -67,7 +68,8 @@ internal static class Proposals
                     return end;
                 }
 
-                (isCurrent, held) = (true, false);
+                isCurrent = true;
+held = false;
                 continue;
             }
 
@@ -110,7 +112,8 @@ internal static class Proposals
                 { Retryable = true });
             }
 
-            (isCurrent, held) = (true, false);
+            isCurrent = true;
+held = false;
         }
     }
 
@@ -154,7 +157,8 @@ internal static class Proposals
 
     private static Examined Examine(RequestContext request, Change change, bool held)
     {
-        var (node, memory) = (request.Node, request.Node.MemoryForWrites);
+        var node = request.Node;
+var memory = request.Node.MemoryForWrites;
         var plan = request.RefusalUnlessKnown is { } elsewhere ? Plan.Refuse(elsewhere) : change.Prepare(request);
         if (plan.Refusal is not null)
         {

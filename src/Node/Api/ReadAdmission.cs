@@ -28,7 +28,8 @@ internal static class ReadAdmission
     /// <summary>Waits at the gate.</summary>
     public static async ValueTask<Passage> OpenAsync(RequestContext request, RowsQuery read, TimeSpan wait)
     {
-        var (node, options) = (request.Node, request.Options);
+        var node = request.Node;
+var options = request.Options;
         if (node.Consensus.Leadership.IsRebuilding)
         {
             return Passage.NotCaughtUp;
@@ -61,7 +62,8 @@ internal static class ReadAdmission
     /// <returns>An error if the read requests a future revision; otherwise null.</returns>
     public static Problem? Pass(RequestContext request, RowsQuery read)
     {
-        var (node, consistency) = (request.Node, request.Options.Consistency);
+        var node = request.Node;
+var consistency = request.Options.Consistency;
         request.IsFresh = consistency == ReadConsistency.Linearizable;
         node.Diagnosis.Metrics.Reads.Served(consistency, request.IsFresh ? null : node.Freshness.Staleness);
         return read.Revision > node.Store.Applied.Revision ? NotYet(read) : null;

@@ -74,12 +74,25 @@ internal static class Refusals
     /// Anyone who knows a fence can write to the guarded rows. So a token without access to the lock is told neither
     /// the fence nor whether the lock is held.
     /// </summary>
-    private static string Detail(Outcome.Fenced fenced, CallerOptions options, Caller? caller) =>
-        caller?.IsFor(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false
-            ? $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; nothing changed"
-        : !options.Fences.Any(fence => fence.Lock == fenced.Lock) ? DetailOfGuard(fenced)
-        : fenced.Fence == 0 ? $"nobody holds the lock '{fenced.Lock}'; nothing changed"
-        : $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; nothing changed";
+    private static string Detail(Outcome.Fenced fenced, CallerOptions options, Caller? caller) 
+{
+if (caller?.IsFor(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false)
+{
+return $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; nothing changed";
+}
+
+if (!options.Fences.Any(fence => fence.Lock == fenced.Lock))
+{
+return DetailOfGuard(fenced);
+}
+
+if (fenced.Fence == 0)
+{
+return $"nobody holds the lock '{fenced.Lock}'; nothing changed";
+}
+
+return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; nothing changed";
+}
 
     /// <summary>
     /// The message for a writer that did not name the lock and may not know of it: it explains the guard, and what to

@@ -57,7 +57,8 @@ internal sealed class JoinWaiting(NodeOptions options, TimeProvider time) : IDis
 
     private async Task AnswerAsync(HttpContext context)
     {
-        var (path, response) = (context.Request.Path.Value, context.Response);
+        var path = context.Request.Path.Value;
+var response = context.Response;
         var lives = path == "/livez";
         var why = $"this node waits until the cluster lets it join: {Reason}";
         response.Headers[HeaderNames.Node] = options.Node;

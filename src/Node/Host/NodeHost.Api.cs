@@ -150,7 +150,8 @@ internal sealed partial class NodeHost
 
     private static void Measure(Http.HttpServices api, NodeConnections connections)
     {
-        var (metrics, options) = (api.Diagnosis.Metrics, api.Options);
+        var metrics = api.Diagnosis.Metrics;
+var options = api.Options;
         metrics.Add(
             new ConsensusCollector(options, api.History, api.Consensus, metrics.Consensus),
             new StoreCollector(options, api.Store),

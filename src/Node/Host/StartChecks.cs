@@ -14,7 +14,8 @@ internal static partial class StartChecks
     /// </summary>
     public static StartFault? MembershipFault(NodeStorage storage, NodeOptions options, DataFolder folder, ILogger log)
     {
-        var (committed, newest) = (storage.Committed, storage.Newest.Configuration);
+        var committed = storage.Committed;
+var newest = storage.Newest.Configuration;
 
         // A node that is still catching up may be at an old removal, after which it was added again. If it really is
         // removed, the others will report that.
@@ -63,7 +64,8 @@ internal static partial class StartChecks
     public static NodeOptions AddressesIn(NodeOptions options, ClusterConfiguration newest, NodeIdentity identity)
     {
         var known = newest.Find(options.Node)?.Member;
-        var (http, peer) = (options.Http, options.Peer);
+        var http = options.Http;
+var peer = options.Peer;
         if (!options.Stated.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
         {
             http = known?.Url ?? http;

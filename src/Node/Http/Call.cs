@@ -91,7 +91,11 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>Records the table and the key that the path names.</summary>
     /// <param name="table">The part that names a table.</param>
     /// <param name="keyStart">The offset in the path at which a row's key starts.</param>
-    public void Name(string table, int keyStart) => (TableText, _keyStart) = (table, keyStart);
+    public void Name(string table, int keyStart) 
+{
+TableText = table;
+_keyStart = keyStart;
+}
 
     /// <summary>Whether it opens a WebSocket, which is a GET although HTTP/2 calls it CONNECT.</summary>
     public bool IsSocket { get; set; }

@@ -41,7 +41,8 @@ internal static class OpenRequests
     /// <returns>The error; null if the request may continue.</returns>
     public static Problem? ReserveStream(Call call)
     {
-        var (budgets, http) = (call.Api.Budgets, call.Http);
+        var budgets = call.Api.Budgets;
+var http = call.Http;
         var owner = call.BudgetOwner ?? http.Connection.Id;
         if (budgets.Streams.TryReserve(RequestSlots.Cost + BytesOfHead(call), owner) is not { } memory)
         {

@@ -127,5 +127,18 @@ internal static class RequestSpan
         }
     }
 
-    private static string VersionOf(string protocol) => HttpProtocol.IsHttp2(protocol) ? "2" : HttpProtocol.IsHttp11(protocol) ? "1.1" : "1.0";
+    private static string VersionOf(string protocol) 
+{
+if (HttpProtocol.IsHttp2(protocol))
+{
+return "2";
+}
+
+if (HttpProtocol.IsHttp11(protocol))
+{
+return "1.1";
+}
+
+return "1.0";
+}
 }

@@ -29,7 +29,8 @@ internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
             return;
         }
 
-        var (route, verb) = (call.Route, call.Verb);
+        var route = call.Route;
+var verb = call.Verb;
         var at = ((route?.Number ?? routeCount) * (Route.MostVerbs + 1)) + (verb < 0 ? Route.MostVerbs : verb);
         var status = !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
         (Volatile.Read(ref _meters[at]) ?? Make(at, route, verb)).Add(status, took, traceParent);

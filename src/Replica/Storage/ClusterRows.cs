@@ -47,7 +47,8 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         var states = new Dictionary<Scope, ScopeState>();
         foreach (var row in file.Query("SELECT tbl, prefix, next, columns FROM scopes"))
         {
-            var (scope, text) = (new Scope(row.GetString(0), row.GetString(1)), row[3] as string);
+            var scope = new Scope(row.GetString(0), row.GetString(1));
+var text = row[3] as string;
             var known = StateOf(scope).Shape;
             states[scope] = new(row[2] as long?, text is null || known?.Text == text ? known : new TableShape(text));
         }

@@ -34,7 +34,10 @@ internal sealed class DeviceState(SqliteFile file)
     {
         foreach (var row in file.Query("SELECT id, number, history, is_checked, coalesce(synced, 0) FROM device"))
         {
-            (Id, Number, History, IsChecked) = (row.GetString(0), row.GetInt64(1), row[2] as string, row.GetBoolean(3));
+            Id = row.GetString(0);
+Number = row.GetInt64(1);
+History = row[2] as string;
+IsChecked = row.GetBoolean(3);
             Volatile.Write(ref _synced, row.GetInt64(4));
         }
     }

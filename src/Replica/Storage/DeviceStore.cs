@@ -14,7 +14,8 @@ internal sealed class DeviceStore : IAsyncDisposable
 
     private DeviceStore(SqliteFile file, List<Scope> scopes)
     {
-        (_file, Scopes) = (file, scopes);
+        _file = file;
+Scopes = scopes;
         Device = new DeviceState(file);
         Rows = new ClusterRows(file, scopes);
         Edits = new OwnEdits(file, Rows);

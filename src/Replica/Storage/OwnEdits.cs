@@ -8,7 +8,8 @@ internal sealed class OwnEdits(SqliteFile file, ClusterRows rows)
 {
     public void Add(long write, ReplicaChange change)
     {
-        var (row, edit) = (new ReplicaKey(change.Table, change.Key), Top.Of(change));
+        var row = new ReplicaKey(change.Table, change.Key);
+var edit = Top.Of(change);
         file.Run(
             "INSERT INTO edits VALUES ($1, $2, $3, NULL, $4, $5)", row.Table, row.Key, write, edit.Changed, edit.Value);
         var below = file.Query("SELECT changed, value FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key)
@@ -52,13 +53,15 @@ internal sealed class OwnEdits(SqliteFile file, ClusterRows rows)
     {
         foreach (var row in changed)
         {
-            (Top? top, long newest) = (null, 0);
+            Top? top = null;
+long newest = 0;
             foreach (var edit in file.Query(
                 "SELECT changed, value, write FROM edits WHERE tbl = $1 AND key = $2 ORDER BY write", row.Table,
                 row.Key))
             {
                 var next = new Top(edit[0] as string, edit[1] as byte[]);
-                (top, newest) = (top?.Then(next) ?? next, edit.GetInt64(2));
+                top = top?.Then(next) ?? next;
+newest = edit.GetInt64(2);
             }
 
             Store(row, newest, top);

@@ -129,7 +129,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     private OpenUpload? Pack(int mostWrites, int mostBytes)
     {
         // Always include the first write, however large, because a write can't be split.
-        var (rows, bytes) = (0, (long)Outbox.Envelope);
+        var rows = 0;
+var bytes = (long)Outbox.Envelope;
         var writes = outbox.Unsent().Take(mostWrites).TakeWhile((write, at) =>
             (rows += write.Count) <= Outbox.MostRows
             && ((bytes += Outbox.Envelope + write.Rows.Length) <= mostBytes || at == 0)).ToList();

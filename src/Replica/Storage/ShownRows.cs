@@ -35,7 +35,9 @@ internal sealed class ShownRows(SqliteFile file, ClusterRows rows)
     /// <returns>The page, and the id of the remaining rows if there are any.</returns>
     public (List<ShownRow> Page, long? List) BeginList(string table, string prefix)
     {
-        var (page, bytes, rest) = (new List<ShownRow>(), 0L, (long?)null);
+        var page = new List<ShownRow>();
+var bytes = 0L;
+var rest = (long?)null;
         foreach (var row in Read(table, prefix, _behindAll))
         {
             if (bytes < PageBytes)
@@ -56,7 +58,8 @@ internal sealed class ShownRows(SqliteFile file, ClusterRows rows)
     /// <summary>Takes the next page of a list; an empty one at its end.</summary>
     public List<ShownRow> TakePage(long list)
     {
-        var (page, bytes) = (new List<ShownRow>(), 0L);
+        var page = new List<ShownRow>();
+var bytes = 0L;
         foreach (var row in file.Query("SELECT key, value, is_pending FROM listed WHERE list = $1 ORDER BY key", list))
         {
             page.Add(new ShownRow(row.GetString(0), (byte[])row[1], row.GetBoolean(2)));
@@ -77,7 +80,8 @@ internal sealed class ShownRows(SqliteFile file, ClusterRows rows)
         var shape = rows.ShapeOf(table);
         foreach (var row in file.Query(Between, table, start, ending))
         {
-            var (key, stored) = (row.GetString(0), row[1] as byte[]);
+            var key = row.GetString(0);
+var stored = row[1] as byte[];
             if (row.IsDBNull(2))
             {
                 yield return new ShownRow(key, stored!, IsPending: false);

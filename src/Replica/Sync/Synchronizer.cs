@@ -42,10 +42,12 @@ internal sealed class Synchronizer : IAsyncDisposable
     public Synchronizer(DeviceStore store, RaftClusterClient client, bool runsByItself)
     {
         var cluster = new ClusterCalls(client);
-        (_store, _time) = (store, client.Options.Time);
+        _store = store;
+_time = client.Options.Time;
         _uploader = new Uploader(store, cluster, _time);
         _downloads = [.. store.Scopes.Select(scope => new Download(store, cluster, scope))];
-        (_errors, _caughtUp) = (new Exception?[_downloads.Length + 1], new DateTimeOffset?[_downloads.Length]);
+        _errors = new Exception?[_downloads.Length + 1];
+_caughtUp = new DateTimeOffset?[_downloads.Length];
         _running = !runsByItself ? Task.CompletedTask : Task.WhenAll(
         [
             Task.Run(() => RepeatAsync(UploadAndWaitAsync)),
@@ -62,7 +64,8 @@ internal sealed class Synchronizer : IAsyncDisposable
         ObjectDisposedException.ThrowIf(_end.IsCancellationRequested, typeof(LocalReplica));
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _end.Token);
         var hadWork = await _store.ReadAsync(() => _store.Outbox.Pending > 0, either.Token);
-        var (upload, download) = (PushAsync(either.Token), CatchUpAsync(either.Token));
+        var upload = PushAsync(either.Token);
+var download = CatchUpAsync(either.Token);
         await Task.WhenAll(upload, download).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await upload;
 

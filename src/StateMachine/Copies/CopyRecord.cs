@@ -207,7 +207,8 @@ public static class CopyRecord
             return kept >= told ? mine : other;
         }
 
-        var (left, right) = (TryRead(mine), TryRead(other));
+        var left = TryRead(mine);
+var right = TryRead(other);
         if (left is null || right is null)
         {
             return left is not null || (right is null && mine.Span.SequenceCompareTo(other.Span) > 0) ? mine : other;
@@ -230,9 +231,17 @@ public static class CopyRecord
         }
 
         var merged = Encode(both);
-        return merged.AsSpan().SequenceEqual(mine.Span) ? mine
-            : merged.AsSpan().SequenceEqual(other.Span) ? other
-            : merged;
+        if (merged.AsSpan().SequenceEqual(mine.Span))
+{
+return mine;
+}
+
+if (merged.AsSpan().SequenceEqual(other.Span))
+{
+return other;
+}
+
+return merged;
     }
 
     /// <summary>How many versions a record has.</summary>

@@ -21,7 +21,8 @@ internal sealed partial class EntryApplication
             return first with { Revision = position.Revision };
         }
 
-        var (table, range) = (Encoding.UTF8.GetBytes(clearing.Table), clearing.Range);
+        var table = Encoding.UTF8.GetBytes(clearing.Table);
+var range = clearing.Range;
         if (_guards.Any && _guards.Missing(table, range.Start.Span, range.End.Span, fences) is { } guard)
         {
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);

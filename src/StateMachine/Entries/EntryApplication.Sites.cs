@@ -20,7 +20,8 @@ internal sealed partial class EntryApplication
         }
 
         _rows.Begin(isLast: false);
-        var (before, isWhole) = (position.Revision, false);
+        var before = position.Revision;
+var isWhole = false;
         foreach (var change in Gather(overlay, merge).SelectMany(SiteChange.ReadAll))
         {
             if (change.Kind == SiteChangeKind.Commit)
@@ -35,7 +36,8 @@ internal sealed partial class EntryApplication
             if (isWhole)
             {
                 Commit(ref position, overlay, isStamped: true);
-                (overlay, isWhole) = (new Overlay(_rows, position), false);
+                overlay = new Overlay(_rows, position);
+isWhole = false;
             }
 
             Merge(overlay, change, merge.Sender);

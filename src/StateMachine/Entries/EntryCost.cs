@@ -263,7 +263,8 @@ public sealed class EntryCost(IRowReader rows, long most, long slack = 0)
             _isCountedWhole[table] = isWhole = all <= _slack;
             if (isWhole)
             {
-                (_slack, Bytes) = (_slack - all, Bytes + all);
+                _slack = _slack - all;
+Bytes = Bytes + all;
             }
         }
 

@@ -35,7 +35,8 @@ internal static class HeldAnswers
 
     private static Row Hold(IRowChanges rows, Row row)
     {
-        var (key, value) = (rows.HoldForAnswer(row.Key), rows.HoldForAnswer(row.Value));
+        var key = rows.HoldForAnswer(row.Key);
+var value = rows.HoldForAnswer(row.Value);
         return key.Equals(row.Key) && value.Equals(row.Value) ? row : row with { Key = key, Value = value };
     }
 }

@@ -70,7 +70,8 @@ internal readonly struct DecimalText
     /// <summary>Compares by value: 1.0 and 10e-1 are equal.</summary>
     public int CompareTo(in DecimalText other)
     {
-        var (sign, othersSign) = (Sign(), other.Sign());
+        var sign = Sign();
+var othersSign = other.Sign();
         if (sign != othersSign || sign == 0)
         {
             return sign.CompareTo(othersSign);
@@ -159,7 +160,20 @@ internal readonly struct DecimalText
         return !digits.IsEmpty;
     }
 
-    private int Sign() => _digits.Length == 0 ? 0 : _negative ? -1 : 1;
+    private int Sign() 
+{
+if (_digits.Length == 0)
+{
+return 0;
+}
+
+if (_negative)
+{
+return -1;
+}
+
+return 1;
+}
 
     private bool IsWithin(int mostWhole) => Magnitude <= mostWhole && Scale <= MaximumDigits;
 

@@ -70,9 +70,13 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     /// <exception cref="InvariantException">It is not one that <see cref="ToJson"/> wrote.</exception>
     public static LeaseRecord Read(ReadOnlySpan<byte> json)
     {
-        var (ttl, isImplicit, created, owner) = (0L, false, 0L, (string?)null);
+        var ttl = 0L;
+var isImplicit = false;
+var created = 0L;
+var owner = (string?)null;
         ImmutableArray<string> on = [];
-        var (isLarge, sharedId) = (false, 0L);
+        var isLarge = false;
+var sharedId = 0L;
         try
         {
             var reader = new Utf8JsonReader(json);

@@ -161,7 +161,8 @@ internal sealed class Guards
 
     private void Add(string name, Guard guard)
     {
-        var (table, prefix) = (Encoding.UTF8.GetBytes(guard.Table), Encoding.UTF8.GetBytes(guard.Prefix));
+        var table = Encoding.UTF8.GetBytes(guard.Table);
+var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
         if (!_tables.TryGetValue(table, out var guarded))
         {
             _tables.Add(table, guarded = new Guarded([]));
@@ -182,7 +183,8 @@ internal sealed class Guards
 
     private void Remove(string name, Guard guard)
     {
-        var (table, prefix) = (Encoding.UTF8.GetBytes(guard.Table), Encoding.UTF8.GetBytes(guard.Prefix));
+        var table = Encoding.UTF8.GetBytes(guard.Table);
+var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
         var guarded = _tables[table];
         var prefixes = guarded.ByLength[prefix.Length];
         prefixes[prefix].Remove(name);

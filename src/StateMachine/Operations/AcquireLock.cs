@@ -55,7 +55,8 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-            var (key, row) = (Encoding.UTF8.GetBytes(Name), LockRules.Read(rows, Name));
+            var key = Encoding.UTF8.GetBytes(Name);
+var row = LockRules.Read(rows, Name);
             var guards = Guards.IsDefault ? [] : Guards;
             var allGuards = row.Waiters.Aggregate(
                 LockRules.Union(row.Guards, guards),

@@ -96,9 +96,17 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var row = context.Rows.Find(Table, Key.Span);
-            return row is null && MustExist ? context.Fail(FailureKind.RowAbsent, "there is no row of this key")
-                : Column is { } column ? AddToColumn(context.Rows, row, column)
-                : AddToValue(context.Rows, row);
+            if (row is null && MustExist)
+{
+return context.Fail(FailureKind.RowAbsent, "there is no row of this key");
+}
+
+if (Column is { } column)
+{
+return AddToColumn(context.Rows, row, column);
+}
+
+return AddToValue(context.Rows, row);
         }
 
         private protected override string Details() =>

@@ -33,7 +33,8 @@ public abstract partial record Operation
 
         internal static Append Read(scoped ref SpanReader reader)
         {
-            var (table, key) = (reader.ReadTable(), reader.ReadKey());
+            var table = reader.ReadTable();
+var key = reader.ReadKey();
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var longest = reader.U32("longest value");
             reader.Require(longest <= Transaction.MaximumMadeValueLength, "longest value is beyond its limit");

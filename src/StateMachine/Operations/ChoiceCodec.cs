@@ -52,7 +52,8 @@ internal static class ChoiceCodec
     // A lease's id is the transaction's revision, so a transaction can create only one.
     private static void CheckLeases(ImmutableArray<Operation> branch)
     {
-        var (makers, ttl) = (0, 0L);
+        var makers = 0;
+var ttl = 0L;
         foreach (var operation in branch)
         {
             if (operation is Operation.Put { Lease.TtlMs: > 0 } put)
@@ -167,7 +168,8 @@ internal static class ChoiceCodec
                 return Condition.OnColumn(table, key, column, comparison, reader.LongBytes("operand"));
             case ConditionSubject.ColumnOr:
                 var named = reader.ReadColumn();
-                var (operand, missing) = (reader.LongBytes("operand"), reader.LongBytes("what is missing"));
+                var operand = reader.LongBytes("operand");
+var missing = reader.LongBytes("what is missing");
                 reader.Require(missing.Length > 0, "what a missing column counts as is empty");
                 return Condition.OnColumn(table, key, named, comparison, operand, missing);
             case ConditionSubject.RevisionIn:

@@ -27,7 +27,8 @@ internal sealed record DeviceRecord(
     /// <summary>Sorts rejections by write, and trims them to a size that can be stored permanently.</summary>
     public static ImmutableArray<UploadRefusal> Shortened(IEnumerable<UploadRefusal> refusals)
     {
-        var (kept, room) = (ImmutableArray.CreateBuilder<UploadRefusal>(), MostText);
+        var kept = ImmutableArray.CreateBuilder<UploadRefusal>();
+var room = MostText;
         foreach (var refusal in refusals.OrderBy(static refusal => refusal.Write))
         {
             var length = Encoding.UTF8.GetByteCount(refusal.Detail)

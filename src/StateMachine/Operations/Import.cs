@@ -40,7 +40,8 @@ public abstract partial record Operation
             var begins = reader.Flag("flags");
             var table = reader.ReadTable();
             var key = reader.ReadKey();
-            var (lease, version) = (reader.I64("lease id"), reader.I64("version"));
+            var lease = reader.I64("lease id");
+var version = reader.I64("version");
             reader.Require(lease >= 0 && version is >= 0 and <= HighestVersion, "lease or version is out of range");
             return new Import(table, key, reader.LongBytes("value"), lease, version, begins);
         }

@@ -48,7 +48,8 @@ public abstract partial record Operation
         {
             var flags = reader.ReadFlags(3);
             var table = reader.ReadTable();
-            var (start, end) = (reader.ReadKey(least: 0), reader.ReadKey(least: 0));
+            var start = reader.ReadKey(least: 0);
+var end = reader.ReadKey(least: 0);
             var limit = isLong ? reader.U32("limit") : reader.U16("limit");
             reader.Require(
                 isLong ? limit is > MaximumLimit and <= int.MaxValue : limit is >= 1 and <= MaximumLimit,
@@ -77,7 +78,8 @@ public abstract partial record Operation
         {
             var rows = context.Rows;
             var found = ImmutableArray.CreateBuilder<Row>();
-            var (count, more) = (0L, false);
+            var count = 0L;
+var more = false;
             var keys = new KeyRange(Start, End);
             if (CountOnly && rows.CountAtOnce(Table, keys) is { } all)
             {

@@ -33,9 +33,11 @@ public abstract partial record Operation
 
         internal static SaveProgress Read(scoped ref SpanReader reader)
         {
-            var (name, part) = (reader.Text(FieldLimits.MaximumKeyLength, "name"), (ProgressPart)reader.U8("part"));
+            var name = reader.Text(FieldLimits.MaximumKeyLength, "name");
+var part = (ProgressPart)reader.U8("part");
             reader.Require(name.Length > 0 && part <= ProgressPart.Secrets, "name or part is unknown");
-            var (term, definition) = (reader.I64("term"), reader.I64("definition"));
+            var term = reader.I64("term");
+var definition = reader.I64("definition");
             return new SaveProgress(name, part, reader.LongBytes("content"), term, definition);
         }
 

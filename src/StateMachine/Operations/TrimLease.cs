@@ -32,7 +32,9 @@ public abstract partial record Operation
 
         internal static TrimLease Read(scoped ref SpanReader reader)
         {
-            var (lease, created, term) = (reader.I64("lease id"), reader.I64("revision"), reader.I64("term"));
+            var lease = reader.I64("lease id");
+var created = reader.I64("revision");
+var term = reader.I64("term");
             reader.Require(lease > 0 && term >= 0, "lease id or term is out of range");
             var rows = new RowName[reader.U16("row count")];
             for (var at = 0; at < rows.Length; at++)
@@ -56,7 +58,8 @@ public abstract partial record Operation
 
         internal override OperationResult? Evaluate(in OperationContext context)
         {
-            var (rows, gone) = (context.Rows, 0L);
+            var rows = context.Rows;
+var gone = 0L;
             if ((Term != 0 && Term != rows.Term)
                 || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created)
             {

@@ -128,11 +128,13 @@ public abstract partial record Operation
         /// <summary>Applies one write atomically. Returns its rejection, or null if it was applied.</summary>
         private UploadRefusal? Apply(in OperationContext context, int place)
         {
-            var (write, room) = (Writes[place], MostBytesOfWrite);
+            var write = Writes[place];
+var room = MostBytesOfWrite;
             var changes = new List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)>(write.Rows.Length);
             for (var at = 0; at < write.Rows.Length; at++)
             {
-                var (row, table) = (write.Rows[at], Tables[write.Rows[at].Table]);
+                var row = write.Rows[at];
+var table = Tables[write.Rows[at].Table];
                 if (RefuseKey(context, table.Name, row.Key.Span) is var (kind, why))
                 {
                     return new UploadRefusal(place, at, kind, why, []);

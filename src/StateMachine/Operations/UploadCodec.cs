@@ -73,7 +73,9 @@ internal static class UploadCodec
 
     private static UploadRefusal ReadRefusal(scoped ref SpanReader reader)
     {
-        var (write, row, kind) = (reader.U16("write"), reader.U16("row"), (RefusalKind)reader.U8("refusal"));
+        var write = reader.U16("write");
+var row = reader.U16("row");
+var kind = (RefusalKind)reader.U8("refusal");
         reader.Require(Enum.IsDefined(kind), "refusal is unknown");
         return new UploadRefusal(write, row, kind, ReadText(ref reader), ReadList(ref reader, ReadText));
     }
@@ -95,14 +97,17 @@ internal static class UploadCodec
 
     private static UploadTable ReadTable(scoped ref SpanReader reader)
     {
-        var (name, flags) = (reader.ReadTable(), reader.ReadFlags(2));
+        var name = reader.ReadTable();
+var flags = reader.ReadFlags(2);
         var columns = ReadList(ref reader, ReadColumn);
         return new UploadTable(name, (flags & 1) != 0 ? default : columns, MakesKeys: (flags & 2) != 0);
     }
 
     private static TableColumn ReadColumn(scoped ref SpanReader reader)
     {
-        var (name, rule, kinds) = (reader.ReadColumn(), (ColumnRule)reader.U8("rule"), reader.U8("kinds"));
+        var name = reader.ReadColumn();
+var rule = (ColumnRule)reader.U8("rule");
+var kinds = reader.U8("kinds");
         reader.Require(Enum.IsDefined(rule), "rule is unknown");
         return new TableColumn(
             name, rule, kinds, reader.LongBytes("earlier"), reader.LongBytes("default"), reader.Flag("generated"));

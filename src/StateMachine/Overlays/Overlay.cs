@@ -102,7 +102,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
         using var stored = rows.Walk(Utf8(table), range.Start.Span, range.End.Span, descending);
         using var own = TableOf(table).Between(range.Start.Span, range.End.Span, descending).GetEnumerator();
-        var (hasStored, hasOwn) = (stored.Next(), own.MoveNext());
+        var hasStored = stored.Next();
+var hasOwn = own.MoveNext();
         while (hasStored || hasOwn)
         {
             // Negative if the stored row comes next, positive if the changed row does, and 0 if both have the same key.
@@ -196,7 +197,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
         Invariant.Holds(_touched.Count == 0, "who raises the revision does nothing else");
         position = position with { Revision = revision - 1 };
-        (Floor, Raises) = (revision, true);
+        Floor = revision;
+Raises = true;
         return Floor;
     }
 

@@ -30,8 +30,8 @@ internal static class ColumnConflicts
                     yield return (mine.Stamp, its.Stamp);
                     break;
                 case (_, { } its) when its.Rank != column.Rank && (one.IsBranched || other.IsBranched):
-                    var (lost, winner) =
-                        (column.LatestUnseen(one.Seen, other.Seen), its.LatestUnseen(other.Seen, one.Seen));
+                    var lost = column.LatestUnseen(one.Seen, other.Seen);
+var winner = its.LatestUnseen(other.Seen, one.Seen);
                     // The time 1 marks a default, which no client wrote.
                     if (lost.Time > 1 && lost < winner)
                     {

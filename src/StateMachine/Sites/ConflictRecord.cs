@@ -31,7 +31,8 @@ public static class ConflictRecord
     /// </remarks>
     public static Seen WinnersOf(SharedRecord lost)
     {
-        var (seen, stamp) = (lost.Versions.Seen, lost.Versions.Newest!.Stamp);
+        var seen = lost.Versions.Seen;
+var stamp = lost.Versions.Newest!.Stamp;
         return seen.Has(Stamp.At(stamp.Time + 1, stamp.Origin)) ? seen : seen.Without(stamp.Origin);
     }
 

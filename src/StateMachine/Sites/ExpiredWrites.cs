@@ -27,7 +27,8 @@ internal static class ExpiredWrites
     /// <summary>A record's row, with the expired writes that another record has kept alive.</summary>
     public static RowVersions Revive(SharedRecord record, SharedRecord other)
     {
-        var (mine, theirs) = (record.Versions, other.Versions);
+        var mine = record.Versions;
+var theirs = other.Versions;
         if (record.Expiries.IsEmpty)
         {
             return mine;

@@ -130,12 +130,14 @@ internal static class RowExpiry
 
     private static void EndNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
     {
-        var (key, place) = (row.Id.Key, SharedRows.KeyOf(table.Name, row.Id.Key));
+        var key = row.Id.Key;
+var place = SharedRows.KeyOf(table.Name, row.Id.Key);
         var stored = rows.Find(SystemTables.Versions, place);
         var before = stored is null
             ? SharedRows.Of(key, null, rows.ValueBefore(row), table.BaseOrigin)
             : SharedRecord.Read(stored.Value);
-        var (versions, expiries) = (before.Versions, before.Expiries);
+        var versions = before.Versions;
+var expiries = before.Expiries;
         if (table.Columns is not null)
         {
             // A stamp supersedes all earlier writes of its site. One with the clock's time would also supersede those

@@ -75,7 +75,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var seen = theirs.Versions.Seen;
         foreach (var kept in Recent(mine, theirs.Versions))
         {
-            var (stamp, winners) = (kept.Versions.Newest!.Stamp, ConflictRecord.WinnersOf(kept).Origins);
+            var stamp = kept.Versions.Newest!.Stamp;
+var winners = ConflictRecord.WinnersOf(kept).Origins;
             var wasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
             if (wasUnaware && (IsPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
             {

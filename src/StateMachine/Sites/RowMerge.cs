@@ -50,7 +50,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         var known = ExpiriesOf(stored, row?.Lease ?? 0);
-        var (mine, expiries) = (stored.Versions, known.With(theirs.Expiries));
+        var mine = stored.Versions;
+var expiries = known.With(theirs.Expiries);
         if (shared.HasSecondRules && table.Rule == ConflictRule.Newest && !theirs.IsWrite
             && !theirs.Versions.Seen.Covers(mine.Seen))
         {
@@ -171,7 +172,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
         // When a sharing ends, the other sites keep their rows, without the lease. If they continued sharing, their row
         // still has this site's stamp.
-        var (isOld, own) = (SharedRows.IsBeforeSharing(mine.Newest.Stamp), shared.Origin);
+        var isOld = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
+var own = shared.Origin;
         bool IsCopy(Stamp write) =>
             SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, own));
         if (both.Merged is not { } merged)
@@ -284,10 +286,12 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     {
         var mine = shared.HasThirdRules ? ExpiredWrites.Revive(stored, told) : stored.Versions;
         var theirs = shared.HasThirdRules ? ExpiredWrites.Revive(told, stored) : told.Versions;
-        var (here, there) = (SharedRows.InColumns(mine, columns), SharedRows.InColumns(theirs, columns));
+        var here = SharedRows.InColumns(mine, columns);
+var there = SharedRows.InColumns(theirs, columns);
         if (!here.Seen.Covers(there.Seen) && !there.Seen.Covers(here.Seen))
         {
-            var (lostHere, lostThere) = (LostBy(here, there, expiries), LostBy(there, here, expiries));
+            var lostHere = LostBy(here, there, expiries);
+var lostThere = LostBy(there, here, expiries);
             if (shared.HasSecondRules)
             {
                 Losses.DropReplaced(

@@ -55,10 +55,20 @@ public static class SharedRows
         CopyRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
 
     /// <summary>All versions of a row, from its stored record and its value. Each is null when there is none.</summary>
-    public static SharedRecord Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? record, ReadOnlyMemory<byte>? value, ulong baseOrigin) =>
-        record is { } kept ? SharedRecord.Read(kept).With(value)
-        : value is { } old ? new SharedRecord(key, RowVersions.Of(Seen.Nothing, [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]))
-        : new SharedRecord(key, RowVersions.None);
+    public static SharedRecord Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? record, ReadOnlyMemory<byte>? value, ulong baseOrigin) 
+{
+if (record is { } kept)
+{
+return SharedRecord.Read(kept).With(value);
+}
+
+if (value is { } old)
+{
+return new SharedRecord(key, RowVersions.Of(Seen.Nothing, [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]));
+}
+
+return new SharedRecord(key, RowVersions.None);
+}
 
     /// <summary>
     /// Whether a key of <see cref="SystemTables.Conflicts"/> is that of a lost version, rather than of an open

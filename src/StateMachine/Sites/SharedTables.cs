@@ -97,7 +97,9 @@ internal sealed class SharedTables
             return;
         }
 
-        (Origin, _name, HasSecondRules) = (0, null, false);
+        Origin = 0;
+_name = null;
+HasSecondRules = false;
         HasThirdRules = false;
         if (!row.IsEmpty)
         {

@@ -67,7 +67,8 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
         table = table[..Encoding.UTF8.GetBytes(Table, table)];
         var length = 1 + 1 + table.Length + 4 + Record.Length;
         var target = list.GetSpan(length);
-        (target[0], target[1]) = ((byte)Kind, (byte)table.Length);
+        target[0] = (byte)Kind;
+target[1] = (byte)table.Length;
         table.CopyTo(target[2..]);
         var writer = new SpanWriter(target[(2 + table.Length)..length]);
         writer.U32((uint)Record.Length);

@@ -26,7 +26,8 @@ public sealed class SiteNames
     /// <summary>Reads the sites that may have written a table.</summary>
     public static SiteNames Read(IRowReader rows, string table)
     {
-        var (found, revision) = (new SiteNames(), rows.Position.Revision);
+        var found = new SiteNames();
+var revision = rows.Position.Revision;
         foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, revision))
         {
             using var own = row.Key.Span.SequenceEqual(SharedRows.Own) ? JsonDocument.Parse(row.Value) : null;

@@ -37,7 +37,8 @@ internal sealed class ChangeWalk : IChangeWalk
         _view = view;
         // There is no revision 0.
         _expected = Math.Max(1, from.Revision);
-        (_next, _after) = (from.Offset, from.After);
+        _next = from.Offset;
+_after = from.After;
         _records = new ChangeRecords(view);
         _history = new HistoryLookup(view);
     }
@@ -73,7 +74,11 @@ internal sealed class ChangeWalk : IChangeWalk
 
     private ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
 
-    public void Narrow(byte[]? table, KeyRange keys) => (_wantedTable, _wantedKeys) = (table, keys);
+    public void Narrow(byte[]? table, KeyRange keys) 
+{
+_wantedTable = table;
+_wantedKeys = keys;
+}
 
     public bool NextTransaction()
     {
@@ -86,7 +91,11 @@ internal sealed class ChangeWalk : IChangeWalk
         Invariant.Holds(_records.MoveTo(_expected), "the change log has every revision");
         Revision = _expected;
         var record = new ChangeReader(_records.Current);
-        (Term, Index, Time, Count, Length) = (record.Term, record.Index, record.Time, record.Count, _records.Current.Length);
+        Term = record.Term;
+Index = record.Index;
+Time = record.Time;
+Count = record.Count;
+Length = _records.Current.Length;
         if (record.HasClearing && !ShowsRanges)
         {
             Weigh(record);
@@ -126,7 +135,8 @@ internal sealed class ChangeWalk : IChangeWalk
             return NextChange();
         }
 
-        (_end, Size) = (record.End.ToArray(), record.Size);
+        _end = record.End.ToArray();
+Size = record.Size;
         _next = record.Offset;
         _previous = record.Previous;
         Kind = record.Kind;
@@ -225,7 +235,8 @@ internal sealed class ChangeWalk : IChangeWalk
     /// </summary>
     private void Weigh(ChangeReader record)
     {
-        (Count, var length) = (0, (long)Length);
+        Count = 0;
+var length = (long)Length;
         while (record.Next())
         {
             var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);

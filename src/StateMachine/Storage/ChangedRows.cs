@@ -18,8 +18,13 @@ internal sealed class ChangedRows : IPastRows
     private readonly bool _descending;
     private int _at = -1;
 
-    private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending) =>
-        (_history, _rowKeys, _revision, _descending) = (history, rowKeys, revision, descending);
+    private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending) 
+{
+_history = history;
+_rowKeys = rowKeys;
+_revision = revision;
+_descending = descending;
+}
 
     /// <inheritdoc/>
     public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKeys[_at].Span);

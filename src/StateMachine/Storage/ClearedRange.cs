@@ -108,6 +108,18 @@ internal sealed class ClearedRanges
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);
 
     /// <summary>Replaces the oldest range after progress, or removes it if <paramref name="range"/> is null.</summary>
-    public ClearedRanges WithOldest(ClearedRange? range) =>
-        range is not null ? new([range, .. _ranges[1..]]) : _ranges.Length == 1 ? None : new(_ranges[1..]);
+    public ClearedRanges WithOldest(ClearedRange? range) 
+{
+if (range is not null)
+{
+return new([range, .. _ranges[1..]]);
+}
+
+if (_ranges.Length == 1)
+{
+return None;
+}
+
+return new(_ranges[1..]);
+}
 }

@@ -24,7 +24,8 @@ internal sealed class ClearedRows : IDisposable
     /// <param name="revision">The revision that removed them.</param>
     public ClearedRows(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision)
     {
-        (_view, _revision) = (view, revision);
+        _view = view;
+_revision = revision;
         _rows = view.Cleared.Has(revision) ? view.Walk(Family.Rows, from, to) : null;
         var (lower, upper) = HistoryKey.Bounds(from, to);
         _past = new ClearedVersions(view.Walk(Family.History, lower, upper), revision);

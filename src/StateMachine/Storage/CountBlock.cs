@@ -29,7 +29,8 @@ internal sealed class CountBlock
     {
         RowKey.MakeRoom(ref _bytes, block.Length);
         block.CopyTo(_bytes);
-        (_length, _offset) = (block.Length, sizeof(long));
+        _length = block.Length;
+_offset = sizeof(long);
         return BinaryPrimitives.ReadInt64LittleEndian(block);
     }
 
@@ -42,7 +43,8 @@ internal sealed class CountBlock
         }
 
         var head = ReadLength();
-        var (shared, rest) = (head >> 1, ReadLength());
+        var shared = head >> 1;
+var rest = ReadLength();
         Delta = (head & 1) == 0 ? 1 : -1;
         _keyLength = shared + rest;
         RowKey.MakeRoom(ref _key, _keyLength);

@@ -129,10 +129,12 @@ internal sealed class CountIndex
 
     private bool TryAddRun(ReadView view, long whole)
     {
-        var (start, isForced) = (End, End < whole);
+        var start = End;
+var isForced = End < whole;
         var last = isForced ? whole : view.Position.Revision;
         var changes = new CountedChanges();
-        var (end, isFull) = (start, false);
+        var end = start;
+var isFull = false;
         using (var log = view.Walk(Family.Changes, KeyOfChange(start + 1), KeyOfChange(last + 1)))
         {
             for (var stands = log.First(); stands && !isFull; stands = log.Next())

@@ -26,7 +26,8 @@ internal static class CountMerge
                     return false;
                 }
 
-                var (first, delta) = (left[^1].Block, 0);
+                var first = left[^1].Block;
+var delta = 0;
                 do
                 {
                     delta += left[^1].Block.Delta;

@@ -25,8 +25,13 @@ internal sealed class CountQuery
     // The parts of the range that no later run or change has cleared.
     private List<(byte[] From, byte[] To)> _parts;
 
-    private CountQuery(ReadView view, byte[] from, byte[] to) =>
-        (_view, _from, _to, _parts) = (view, from, to, [(from, to)]);
+    private CountQuery(ReadView view, byte[] from, byte[] to) 
+{
+_view = view;
+_from = from;
+_to = to;
+_parts = [(from, to)];
+}
 
     /// <summary>Returns the count; null if the index can't provide it.</summary>
     /// <param name="view">The view.</param>
@@ -82,7 +87,9 @@ internal sealed class CountQuery
             return null;
         }
 
-        var (sum, left, known) = (0L, MostChanges, _clears.Count);
+        var sum = 0L;
+var left = MostChanges;
+var known = _clears.Count;
         var rowKey = new byte[RowKey.UsualLength];
         using var log = _view.Walk(Family.Changes, CountIndex.KeyOfChange(after + 1), CountIndex.KeyOfChange(last + 1));
         for (var stands = last > after && log.First(); stands; stands = log.Next())

@@ -42,7 +42,9 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         _block.Write(rowKey[shared..]);
         RowKey.MakeRoom(ref _last, rowKey.Length);
         rowKey.CopyTo(_last);
-        (_lastLength, _keys, _sum) = (rowKey.Length, _keys + 1, _sum + delta);
+        _lastLength = rowKey.Length;
+_keys = _keys + 1;
+_sum = _sum + delta;
         if (_block.WrittenCount >= database.Options.CountBlockBytes)
         {
             EndBlock();
@@ -75,7 +77,8 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         }
 
         database.Put(_batch, Family.Meta, [.. _name, .. _last.AsSpan(0, _lastLength)], _block.WrittenSpan);
-        (_bytes, _lastLength) = (_bytes + _block.WrittenCount, 0);
+        _bytes = _bytes + _block.WrittenCount;
+_lastLength = 0;
         _block.ResetWrittenCount();
         if (_batch.Bytes.Length >= MostBytesInBatch)
         {

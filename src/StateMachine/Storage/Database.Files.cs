@@ -98,7 +98,9 @@ internal sealed unsafe partial class Database
     /// <summary>About how many bytes of a family's files lie between two keys.</summary>
     public long BytesBetween(Family family, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
-        var (fromLength, toLength, bytes) = ((nuint)first.Length, (nuint)last.Length, 0UL);
+        var fromLength = (nuint)first.Length;
+var toLength = (nuint)last.Length;
+var bytes = 0UL;
         nint error = 0;
         fixed (byte* firstStart = first, lastStart = last)
         {

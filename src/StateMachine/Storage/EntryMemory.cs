@@ -82,7 +82,8 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     public void Clear()
     {
         _values?.Dispose();
-        (_values, _taken) = (null, 0);
+        _values = null;
+_taken = 0;
     }
 
     public void Dispose() => _values?.Dispose();

@@ -58,7 +58,8 @@ internal sealed class FetchedRows(Database database)
     public void Clear()
     {
         _rows.Clear();
-        (_count, _used) = (0, 0);
+        _count = 0;
+_used = 0;
     }
 
     private void Fetch()

@@ -95,7 +95,8 @@ public sealed class HistoryReplay : IDisposable
             return;
         }
 
-        var (records, key) = (_generation.Kept, kept.Key.ToArray());
+        var records = _generation.Kept;
+var key = kept.Key.ToArray();
         if (records.Find(key) is { } held)
         {
             if (held.AsSpan().SequenceEqual(kept.Record.Span))

@@ -46,7 +46,8 @@ internal sealed class HotRows
             return true;
         }
 
-        (held, record) = (RowMetadata.None, default);
+        held = RowMetadata.None;
+record = default;
         return false;
     }
 
@@ -85,7 +86,9 @@ internal sealed class HotRows
 
         rowKey.CopyTo(place.Bytes);
         record.CopyTo(place.Bytes.AsSpan(rowKey.Length));
-        (place.KeyLength, place.Length, place.Held) = (rowKey.Length, length, held);
+        place.KeyLength = rowKey.Length;
+place.Length = length;
+place.Held = held;
     }
 
     /// <summary>Forgets all rows.</summary>

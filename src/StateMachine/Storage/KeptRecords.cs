@@ -111,7 +111,8 @@ internal sealed class KeptRecords : IKeptRecords
         {
             if (order.Span.SequenceCompareTo(least) < 0)
             {
-                (least, length) = (order.ToArray(), added);
+                least = order.ToArray();
+length = added;
             }
         }
 

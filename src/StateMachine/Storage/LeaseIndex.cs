@@ -92,7 +92,8 @@ internal sealed class LeaseIndex
             return [];
         }
 
-        var (from, to) = (new byte[LeaseLength], new byte[LeaseLength]);
+        var from = new byte[LeaseLength];
+var to = new byte[LeaseLength];
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
         var keys = new SortedSet<byte[]>(ByBytes);

@@ -138,7 +138,8 @@ internal static class MetaRecords
     {
         var reader = new SpanReader(record, "kept outcomes");
         reader.Require(reader.U8("format") == Format, "format is unknown");
-        var (count, bytes) = (reader.I64("count"), reader.I64("bytes"));
+        var count = reader.I64("count");
+var bytes = reader.I64("bytes");
         reader.Require(reader.AtEnd && count >= 0 && bytes >= 0, "it is damaged");
         return (count, bytes);
     }

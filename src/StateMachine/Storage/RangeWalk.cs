@@ -28,7 +28,9 @@ internal sealed class RangeWalk : IDisposable
     /// <param name="descending">From the last key to the first.</param>
     public RangeWalk(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
     {
-        (_view, _cleared, _maySkip) = (view, view.Cleared, CountIndex.Takes(RowKey.TableOf(from)));
+        _view = view;
+_cleared = view.Cleared;
+_maySkip = CountIndex.Takes(RowKey.TableOf(from));
         _revision = revision;
         _descending = descending;
         _present = view.Walk(Family.Rows, from, to);

@@ -65,7 +65,8 @@ internal sealed class RemovedKeys
         byte[][] keys;
         lock (_gate)
         {
-            (keys, _hasNew) = ([.. _samples], false);
+            keys = [.. _samples];
+_hasNew = false;
         }
 
         Array.Sort(keys, ByBytes);

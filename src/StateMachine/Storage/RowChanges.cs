@@ -68,7 +68,11 @@ internal sealed partial class RowChanges(
         }
     }
 
-    public void Begin(bool isLast) => (_isLast, _hasExpected) = (isLast, false);
+    public void Begin(bool isLast) 
+{
+_isLast = isLast;
+_hasExpected = false;
+}
 
     public void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
@@ -202,7 +206,13 @@ internal sealed partial class RowChanges(
 
     /// <summary>Confirms the entry's changes, after it was written.</summary>
     /// <param name="revision">The revision after the entry.</param>
-    public void Accept(long revision) => (_isHotAhead, _written, _revision, database.UsesFormer) = (false, Cleared, revision, _usesFormer);
+    public void Accept(long revision) 
+{
+_isHotAhead = false;
+_written = Cleared;
+_revision = revision;
+database.UsesFormer = _usesFormer;
+}
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
@@ -214,7 +224,8 @@ internal sealed partial class RowChanges(
             _isHotAhead = false;
         }
 
-        (Cleared, _usesFormer) = (_written, database.UsesFormer);
+        Cleared = _written;
+_usesFormer = database.UsesFormer;
         _pending.Clear();
         _fetched.Clear();
         _leases.Clear();

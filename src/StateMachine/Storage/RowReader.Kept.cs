@@ -40,7 +40,8 @@ internal sealed partial class RowReader
 
     private KeptOutcomeRecord Read(Cursor cursor)
     {
-        var (time, key) = (BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]), cursor.Key[(1 + sizeof(long))..].ToArray());
+        var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
+var key = cursor.Key[(1 + sizeof(long))..].ToArray();
         using var stored = view.Database.Get(Family.Keys, KeptRecords.KeyOf(key), view.ReadOptions);
         Invariant.Holds(stored.Found, "what the order of the kept outcomes names is kept");
         return new KeptOutcomeRecord(time, key, stored.Bytes.ToArray());

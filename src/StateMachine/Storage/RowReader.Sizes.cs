@@ -47,9 +47,17 @@ internal sealed partial class RowReader
     public TableSize SizeOf(string table, KeyRange range, long mostRows, KnownSize known)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        return IsEmpty(range) ? default
-            : range is { Start.IsEmpty: true, End.IsEmpty: true } ? SizeOf(table)
-            : (known.Revision > 0 ? GoOn(table, range, known) : null) ?? Add(table, range, mostRows);
+        if (IsEmpty(range))
+{
+return default;
+}
+
+if (range is { Start.IsEmpty: true, End.IsEmpty: true })
+{
+return SizeOf(table);
+}
+
+return (known.Revision > 0 ? GoOn(table, range, known) : null) ?? Add(table, range, mostRows);
     }
 
     public long MemoryToRemove(string table, KeyRange range, bool together, long most)
@@ -97,7 +105,8 @@ internal sealed partial class RowReader
 
     private long MemoryOfLeasedRows(string table, KeyRange range, long most)
     {
-        var (sum, name) = (0L, Encoding.UTF8.GetBytes(table));
+        var sum = 0L;
+var name = Encoding.UTF8.GetBytes(table);
         using var cursor = view.Walk(Family.LeaseRows, [], []);
         for (var stands = cursor.First(); stands && sum <= most; stands = cursor.Next())
         {
@@ -134,7 +143,8 @@ internal sealed partial class RowReader
             return null;
         }
 
-        var (size, name) = (known.Size, Encoding.UTF8.GetBytes(table));
+        var size = known.Size;
+var name = Encoding.UTF8.GetBytes(table);
         var seen = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
         using var walk = new ChangeWalk(view, new ChangePlace(known.Revision + 1)) { ShowsRanges = true };
         while (walk.NextTransaction())
@@ -153,7 +163,8 @@ internal sealed partial class RowReader
 
                 if (range.Has(walk.Key) && walk.Key.ToArray() is var key && seen.Add(key))
                 {
-                    var (before, after) = (SizeOf(Get(table, key, known.Revision)), SizeOf(Get(table, key, now)));
+                    var before = SizeOf(Get(table, key, known.Revision));
+var after = SizeOf(Get(table, key, now));
                     size += new TableSize(after.Rows - before.Rows, after.Bytes - before.Bytes);
                 }
             }

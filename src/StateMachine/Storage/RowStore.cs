@@ -131,7 +131,8 @@ public sealed partial class RowStore : IStateMachine
 
     private Outcome[] ApplyAlone(long index, long term, ReadOnlyMemory<byte> entry)
     {
-        var (before, definitions) = (_view, _generation.Application.LeaderlessChanges);
+        var before = _view;
+var definitions = _generation.Application.LeaderlessChanges;
         try
         {
             var after = _generation.Application.Apply(before.Position, index, term, entry.Span, out var outcomes);

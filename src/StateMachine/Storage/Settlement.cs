@@ -31,7 +31,8 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
         RowRecord.WriteTombstone(tombstone, range.Revision);
         using var batch = new WriteBatch();
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To);
-        var (bytes, stands) = (0L, cursor.First());
+        var bytes = 0L;
+var stands = cursor.First();
         for (rows = 0; stands && rows < Math.Min(most, MostRows) && bytes < MostBytes; stands = cursor.Next(), rows++)
         {
             var written = RowRecord.RevisionOf(cursor.Value);

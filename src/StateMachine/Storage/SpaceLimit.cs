@@ -127,7 +127,8 @@ internal sealed class SpaceLimit
         bool isAlone;
         lock (_setting)
         {
-            (_isGivingBack, isAlone) = (true, _isTight);
+            _isGivingBack = true;
+isAlone = _isTight;
             if (isAlone)
             {
                 // Otherwise lifting the limit would start the postponed rewrites.

@@ -16,7 +16,8 @@ internal sealed class StoreFile : IDisposable
     /// <summary>Opens or creates the file.</summary>
     public StoreFile(string folder, string name, FileMode mode)
     {
-        (_folder, _path) = (folder, Path.Combine(folder, name));
+        _folder = folder;
+_path = Path.Combine(folder, name);
         try
         {
             _handle = File.OpenHandle(_path, mode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);

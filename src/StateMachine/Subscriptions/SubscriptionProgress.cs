@@ -164,8 +164,11 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         while (!reader.AtEnd)
         {
             revision += ReadShort(ref reader);
-            var (place, attempts) = (new EventPlace(revision, ReadShort(ref reader)), ReadShort(ref reader));
-            var (due, claim, returned) = (ReadShort(ref reader), ReadShort(ref reader), ReadShort(ref reader));
+            var place = new EventPlace(revision, ReadShort(ref reader));
+var attempts = ReadShort(ref reader);
+            var due = ReadShort(ref reader);
+var claim = ReadShort(ref reader);
+var returned = ReadShort(ref reader);
             events.Add(new OpenEvent(place, (int)(attempts / 2), due, claim, returned, IsLetter: attempts % 2 == 1));
         }
 

@@ -104,7 +104,8 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
 
     private IEnumerable<OperationResult?> Count(Operation.Range range)
     {
-        var (rest, count) = (new KeyRange(range.Start, range.End), 0L);
+        var rest = new KeyRange(range.Start, range.End);
+var count = 0L;
         var all = view.CountAtOnce(range.Table, rest, view.Position.Revision);
         while (true)
         {

@@ -13,7 +13,12 @@ namespace RaftCluster.StateMachine.Versions;
 /// </remarks>
 public sealed class RowVersions
 {
-    private RowVersions(Seen seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null) => (Seen, Versions, Merged) = (seen, versions, merged);
+    private RowVersions(Seen seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null) 
+{
+Seen = seen;
+Versions = versions;
+Merged = merged;
+}
 
     /// <summary>A row without any write.</summary>
     public static RowVersions None { get; } = new(Seen.Nothing, []);
@@ -72,7 +77,17 @@ public sealed class RowVersions
         if (Merged is not null || other.Merged is not null)
         {
             // A side that is not in merged form has no writes yet.
-            return Merged is null ? other : other.Merged is null ? this : Of(Merged.Merge(other.Merged));
+            if (Merged is null)
+{
+return other;
+}
+
+if (other.Merged is null)
+{
+return this;
+}
+
+return Of(Merged.Merge(other.Merged));
         }
 
         var kept = ImmutableArray.CreateBuilder<RowVersion>(Versions.Length + other.Versions.Length);

@@ -71,7 +71,8 @@ public sealed class Seen : IEquatable<Seen>
         }
 
         var both = ImmutableArray.CreateBuilder<(ulong, long)>(_origins.Length + other._origins.Length);
-        var (mine, its) = (0, 0);
+        var mine = 0;
+var its = 0;
         while (mine < _origins.Length || its < other._origins.Length)
         {
             if (its == other._origins.Length || (mine < _origins.Length && _origins[mine].Origin < other._origins[its].Origin))

@@ -12,10 +12,20 @@ public readonly record struct Stamp(long Time, ulong Origin, long Number) : ICom
     public static Stamp At(long time, ulong origin) => new(time, origin, time);
 
     /// <inheritdoc/>
-    public int CompareTo(Stamp other) =>
-        Time != other.Time ? Time.CompareTo(other.Time)
-        : Origin != other.Origin ? Origin.CompareTo(other.Origin)
-        : Number.CompareTo(other.Number);
+    public int CompareTo(Stamp other) 
+{
+if (Time != other.Time)
+{
+return Time.CompareTo(other.Time);
+}
+
+if (Origin != other.Origin)
+{
+return Origin.CompareTo(other.Origin);
+}
+
+return Number.CompareTo(other.Number);
+}
 
     /// <summary>Whether one is earlier.</summary>
     public static bool operator <(Stamp left, Stamp right) => left.CompareTo(right) < 0;

@@ -108,7 +108,8 @@ internal static class CertificateFiles
 
     private static X509Certificate2 ReadAuthority(string folder)
     {
-        var (certificate, key) = (Path.Combine(folder, $"{Authority}.crt"), Path.Combine(folder, $"{Authority}.key"));
+        var certificate = Path.Combine(folder, $"{Authority}.crt");
+var key = Path.Combine(folder, $"{Authority}.key");
         if (!File.Exists(certificate) || !File.Exists(key))
         {
             throw new FileNotFoundException($"{folder} has no CA: 'raftctl cert ca' makes ca.crt and ca.key there.");

@@ -64,8 +64,10 @@ internal static class TokenCommand
         });
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var (called, limits) = (context.Parsed.GetRequiredValue(name), context.Parsed.GetValue(on));
-            var (right, rows) = (context.Parsed.GetRequiredValue(role), limits is { Length: > 0 } ? limits : null);
+            var called = context.Parsed.GetRequiredValue(name);
+var limits = context.Parsed.GetValue(on);
+            var right = context.Parsed.GetRequiredValue(role);
+var rows = limits is { Length: > 0 } ? limits : null;
             var token = await ((context.Parsed.GetValue(ttl), context.Parsed.GetValue(expires)) switch
             {
                 ({ } time, _) => client.Tokens.CreateAsync(called, right, time, rows, context.Cancellation),

@@ -46,7 +46,8 @@ internal static class BackupLoad
         var progress = new ProgressLine(context.Terminal);
         try
         {
-            var (said, loaded) = (process.StandardError.ReadToEndAsync(context.Cancellation), 0L);
+            var said = process.StandardError.ReadToEndAsync(context.Cancellation);
+var loaded = 0L;
             await using var rows = new BufferedStream(process.StandardOutput.BaseStream, 128 << 10);
             while (await ReadBatchAsync(rows, context.Cancellation) is { Length: > 0 } batch)
             {

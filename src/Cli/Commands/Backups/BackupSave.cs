@@ -204,7 +204,9 @@ internal sealed class BackupSave
 
     private bool TryReadSince(CommandContext context, out long? since, out BackupInfo? goesOn, out string? fault)
     {
-        (since, goesOn, fault) = (null, null, null);
+        since = null;
+goesOn = null;
+fault = null;
         if (context.Parsed.GetValue(_since) is not { } text)
         {
             return true;

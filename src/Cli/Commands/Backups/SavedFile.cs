@@ -15,7 +15,11 @@ internal sealed class SavedFile : IAsyncDisposable
 
     private bool _isSaved;
 
-    private SavedFile(string path, FileStream stream) => (_path, _stream) = (path, stream);
+    private SavedFile(string path, FileStream stream) 
+{
+_path = path;
+_stream = stream;
+}
 
     /// <summary>Where its bytes go.</summary>
     internal Stream Stream => _stream;

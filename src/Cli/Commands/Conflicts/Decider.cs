@@ -62,7 +62,8 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
     {
         string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", program] : ["/bin/sh", "-c", program];
         var start = new ProcessStartInfo(shell[0], shell[1..]) { UseShellExecute = false, RedirectStandardInput = true, RedirectStandardOutput = true };
-        (start.Environment["RAFT_TABLE"], start.Environment["RAFT_KEY"]) = (table, row.Key);
+        start.Environment["RAFT_TABLE"] = table;
+start.Environment["RAFT_KEY"] = row.Key;
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
         using var process = Process.Start(InheritedBytes.KeptIn(start))
             ?? throw new Win32Exception("no process was started");

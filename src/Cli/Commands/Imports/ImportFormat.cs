@@ -127,7 +127,8 @@ internal sealed class FormatJudge(ImportFormat? stated)
 
         if (value.ValueKind != JsonValueKind.String)
         {
-            (_hasBare, _bare) = (true, ImportFormat.Raftctl);
+            _hasBare = true;
+_bare = ImportFormat.Raftctl;
             return;
         }
 

@@ -157,9 +157,17 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         // An empty value is left out, and so is a lease that is none.
         var read = new ImportedRow(record.Line, key, default) { IsLeased = row.TryGetProperty("lease", out var lease) && lease.ToString() != "0" };
-        return !row.TryGetProperty("value", out _) ? read
-            : Bytes(row, "value") is { } value ? read with { Value = value }
-            : read with { Fault = "its value is no base64, as etcd's are" };
+        if (!row.TryGetProperty("value", out _))
+{
+return read;
+}
+
+if (Bytes(row, "value") is { } value)
+{
+return read with { Value = value };
+}
+
+return read with { Fault = "its value is no base64, as etcd's are" };
     }
 
     private static ImportedRow Consul(JsonRecord record)
@@ -176,10 +184,22 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         {
             HasFlags = (row.TryGetProperty("flags", out var flags) || row.TryGetProperty("Flags", out flags)) && flags.ToString() is not ("0" or ""),
         };
-        return !row.TryGetProperty(name, out var value) ? read with { Fault = "it has no value" }
-            : value.ValueKind == JsonValueKind.Null ? read
-            : Bytes(row, name) is { } bytes ? read with { Value = bytes }
-            : read with { Fault = "its value is no base64, as Consul's are" };
+        if (!row.TryGetProperty(name, out var value))
+{
+return read with { Fault = "it has no value" };
+}
+
+if (value.ValueKind == JsonValueKind.Null)
+{
+return read;
+}
+
+if (Bytes(row, name) is { } bytes)
+{
+return read with { Value = bytes };
+}
+
+return read with { Fault = "its value is no base64, as Consul's are" };
     }
 
     private static ImportedRow Keyless(JsonRecord record) => new(record.Line, "", default)

@@ -91,7 +91,8 @@ internal sealed class JsonRecords(Stream file)
         }
 
         _buffer.AsSpan(_begin, held).CopyTo(_buffer);
-        (_begin, _length) = (0, held);
+        _begin = 0;
+_length = held;
         var count = await file.ReadAtLeastAsync(_buffer.AsMemory(held), least, throwOnEndOfStream: false, cancellation);
         _length += count;
         _isEnd = count < least;
@@ -183,7 +184,8 @@ internal sealed class JsonRecords(Stream file)
 
     private (bool IsWhole, JsonRecord? Record) TakeObject(ref Utf8JsonReader reader)
     {
-        var (begin, line) = ((int)reader.TokenStartIndex, LineOf(reader));
+        var begin = (int)reader.TokenStartIndex;
+var line = LineOf(reader);
         if (!JsonElement.TryParseValue(ref reader, out var value))
         {
             return (false, null);
@@ -212,7 +214,8 @@ internal sealed class JsonRecords(Stream file)
             return true;
         }
 
-        var (isEtcd, isNode) = (reader.ValueTextEquals("kvs"u8), reader.ValueTextEquals("items"u8));
+        var isEtcd = reader.ValueTextEquals("kvs"u8);
+var isNode = reader.ValueTextEquals("items"u8);
         var saysMore = reader.ValueTextEquals("more"u8) || reader.ValueTextEquals("next"u8);
         if (!reader.Read())
         {

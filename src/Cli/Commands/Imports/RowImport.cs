@@ -77,7 +77,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     private async Task<PutResult> PutInTableAsync(
         string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
     {
-        var (rows, time) = (client.Table(plan.Table!), context.Terminal.Time);
+        var rows = client.Table(plan.Table!);
+var time = context.Terminal.Time;
         var began = time.GetTimestamp();
         OutcomeUnknownException? open = null;
         while (true)

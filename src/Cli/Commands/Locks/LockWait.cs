@@ -35,7 +35,8 @@ internal static class LockWait
 
             if (await WhyAsync(context, client) is not { } why)
             {
-                (reached, isTold) = (time.GetTimestamp(), false);
+                reached = time.GetTimestamp();
+isTold = false;
                 continue;
             }
 

@@ -34,7 +34,8 @@ internal sealed class SignalPasser : IDisposable
     {
         lock (_lock)
         {
-            (_processes, _exited) = (processes, exited);
+            _processes = processes;
+_exited = exited;
             _early.ForEach(Pass);
         }
     }

@@ -49,11 +49,22 @@ internal sealed record ClusterLook(ImmutableArray<MemberLook> Members, string? L
     {
         var left = Voters - (Find(id) is { IsVoter: true } ? 1 : 0);
         var needed = (Voters / 2) + 1;
-        return Leader is null ? "nobody leads"
-            : left < needed ? $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left"
-            : Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained
-                ? $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended"
-            : Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
+        if (Leader is null)
+{
+return "nobody leads";
+}
+
+if (left < needed)
+{
+return $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left";
+}
+
+if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
+{
+return $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended";
+}
+
+return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
     }
 
     private static async Task<MemberLook> LookAsync(RaftClusterClient client, ListedMember member, CancellationToken cancellation) =>

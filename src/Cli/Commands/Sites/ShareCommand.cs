@@ -45,7 +45,8 @@ internal static class ShareCommand
                     "Link the clusters first: raftctl site add us http://us1:8001");
             }
 
-            var (table, stated) = (context.Parsed.GetRequiredValue(name), context.Parsed.GetValue(homes) ?? []);
+            var table = context.Parsed.GetRequiredValue(name);
+var stated = context.Parsed.GetValue(homes) ?? [];
             var rule = context.Parsed.GetValue(conflicts) ?? (stated.Length > 0 ? ConflictRule.Home : null);
             var before = await FindAsync(client, table, context.Cancellation);
             var risksRows = before is { Sites: null } && !context.Parsed.GetValue(addSums)

@@ -23,7 +23,9 @@ internal static class SiteAddCommand
         };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var (called, theirs, ours) = (context.Parsed.GetRequiredValue(name), new List<Uri>(), new List<Uri>());
+            var called = context.Parsed.GetRequiredValue(name);
+var theirs = new List<Uri>();
+var ours = new List<Uri>();
             if ((Read(context.Parsed.GetRequiredValue(urls), theirs) ?? Read(context.Parsed.GetValue(back) ?? [], ours)) is { } wrong)
             {
                 return context.Fail(ExitCodes.Usage, "usage", $"'{wrong}' is no address of a node: http://host:port");
@@ -94,14 +96,30 @@ internal static class SiteAddCommand
         return null;
     }
 
-    private static int? Refuse(CommandContext context, SiteList here, SiteList there, string called, string url) =>
-        here.Name is null ? context.Fail(ExitCodes.Refused, "no-name", "this cluster has no name among sites", "Give it one first: raftctl site name eu")
-        : there.Name is null
-            ? context.Fail(ExitCodes.Refused, "no-name", $"the cluster at {url} has no name among sites", $"Give it one first: raftctl --endpoints {url} site name {called}")
-        : there.Name == here.Name
-            ? context.Fail(ExitCodes.Refused, "same-name", $"this cluster and the one at {url} are both called {here.Name}", "Each site needs a name of its own: raftctl site name NAME")
-        : there.Name != called ? context.Fail(ExitCodes.Refused, "other-name", $"the cluster at {url} is called {there.Name}, not {called}")
-        : RefuseNamesake(context, here, there) ?? RefuseNamesake(context, there, here);
+    private static int? Refuse(CommandContext context, SiteList here, SiteList there, string called, string url) 
+{
+if (here.Name is null)
+{
+return context.Fail(ExitCodes.Refused, "no-name", "this cluster has no name among sites", "Give it one first: raftctl site name eu");
+}
+
+if (there.Name is null)
+{
+return context.Fail(ExitCodes.Refused, "no-name", $"the cluster at {url} has no name among sites", $"Give it one first: raftctl --endpoints {url} site name {called}");
+}
+
+if (there.Name == here.Name)
+{
+return context.Fail(ExitCodes.Refused, "same-name", $"this cluster and the one at {url} are both called {here.Name}", "Each site needs a name of its own: raftctl site name NAME");
+}
+
+if (there.Name != called)
+{
+return context.Fail(ExitCodes.Refused, "other-name", $"the cluster at {url} is called {there.Name}, not {called}");
+}
+
+return RefuseNamesake(context, here, there) ?? RefuseNamesake(context, there, here);
+}
 
     private static int? RefuseNamesake(CommandContext context, SiteList one, SiteList other) =>
         one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)

@@ -27,7 +27,8 @@ internal static class SiteCompareCommand
             "compare", "Compares the shared rows with those of other sites, and repairs them at both ends.") { name };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var (wanted, sites) = (context.Parsed.GetValue(name), await client.Sites.ListAsync(context.Cancellation));
+            var wanted = context.Parsed.GetValue(name);
+var sites = await client.Sites.ListAsync(context.Cancellation);
             var names = sites.Items.Select(static site => site.Name)
                 .Where(site => wanted is null || site == wanted).ToList();
             if (names.Count == 0)
@@ -52,7 +53,8 @@ internal static class SiteCompareCommand
     /// <summary>Formats the result of a finished comparison.</summary>
     internal static string LineOf(string name, SiteComparison found)
     {
-        var (here, there) = (found.Here ?? new ComparedRows(), found.There ?? new ComparedRows());
+        var here = found.Here ?? new ComparedRows();
+var there = found.There ?? new ComparedRows();
         var skipped = Skipped(found);
         var result = found switch
         {
@@ -75,7 +77,8 @@ internal static class SiteCompareCommand
     /// <summary>The tables that the last comparison left out at either site, each with its reason.</summary>
     internal static List<string> Skipped(SiteComparison found)
     {
-        var (here, there) = (found.Here ?? new ComparedRows(), found.There ?? new ComparedRows());
+        var here = found.Here ?? new ComparedRows();
+var there = found.There ?? new ComparedRows();
         var named = (here.SkippedTables ?? []).Concat(there.SkippedTables ?? []).DistinctBy(static one => one.Table)
             .Select(static one => $"{one.Table}, since {one.Why}").ToList();
         var more = Math.Max(here.Skipped, there.Skipped) - named.Count;

@@ -16,7 +16,8 @@ internal static class DefinitionJson
     /// <summary>Returns the properties that the specified definition would change, such as <c>push.url</c>.</summary>
     internal static List<string> Differences(JsonObject stored, JsonObject stated)
     {
-        var (before, after) = (Flatten(stored), Flatten(stated));
+        var before = Flatten(stored);
+var after = Flatten(stated);
         var names = before.Keys.Union(after.Keys);
         return [.. names.Where(name => before.GetValueOrDefault(name) != after.GetValueOrDefault(name))];
     }

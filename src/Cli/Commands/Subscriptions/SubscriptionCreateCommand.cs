@@ -73,7 +73,8 @@ internal static class SubscriptionCreateCommand
             Option option = line.Shape is Shape.Text or Shape.Number
                 ? new Option<string>(line.Option)
                 : new Option<string[]>(line.Option) { Arity = ArgumentArity.OneOrMore };
-            (option.Description, option.HelpName) = (line.Help, line.Value);
+            option.Description = line.Help;
+option.HelpName = line.Value;
             return option;
         });
         Array.ForEach(options, command.Options.Add);
@@ -171,7 +172,8 @@ internal static class SubscriptionCreateCommand
     /// <summary>Prints only the secret to standard output, so that a script can capture it.</summary>
     private static async Task ReportAsync(CommandContext context, DefinedSubscription defined)
     {
-        var (terminal, done) = (context.Terminal, $"{(defined.IsNew ? "made" : "stored")} subscription {defined.Name}");
+        var terminal = context.Terminal;
+var done = $"{(defined.IsNew ? "made" : "stored")} subscription {defined.Name}";
         if (context.Json || defined.Secret is null)
         {
             await terminal.Out.WriteLineAsync(context.Json ? defined.Json : done);

@@ -105,14 +105,17 @@ internal static class CopiesCommand
             return ExitCodes.Ok;
         }
 
-        var (code, why) = (ExitCodes.ReplicasDiffer, "and none of them is changing");
+        var code = ExitCodes.ReplicasDiffer;
+var why = "and none of them is changing";
         if (!before.Select(static copy => copy.Hash).SequenceEqual(now.Select(static copy => copy.Hash)))
         {
-            (code, why) = (ExitCodes.Ok, "but they are changing, so writes on their way may be the cause");
+            code = ExitCodes.Ok;
+why = "but they are changing, so writes on their way may be the cause";
         }
         else if (!Differ(now, static copy => copy.Rows) && Differ(now, static copy => copy.Deleted))
         {
-            (code, why) = (ExitCodes.Ok, "but removed rows that only some remember may be the cause");
+            code = ExitCodes.Ok;
+why = "but removed rows that only some remember may be the cause";
         }
 
         await terminal.Error.WriteLineAsync(

@@ -32,7 +32,8 @@ internal static class PlacementCommand
         var command = new Command("placement", "Shows where the partitions of a placed table are.") { name, wait };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var (table, waits) = (context.Parsed.GetRequiredValue(name), context.Parsed.GetValue(wait));
+            var table = context.Parsed.GetRequiredValue(name);
+var waits = context.Parsed.GetValue(wait);
             var placement = await client.Tables.GetPlacementAsync(table, context.Cancellation);
             placement = waits ? await AwaitAsync(context, client, placement) : placement;
             await ShowAsync(context, placement);
@@ -43,7 +44,8 @@ internal static class PlacementCommand
 
     internal static Command Holders(Terminal terminal, GlobalOptions globals)
     {
-        var (name, key) = (Name(), new Argument<string>("key") { Description = "The row's key." });
+        var name = Name();
+var key = new Argument<string>("key") { Description = "The row's key." };
         var command = new Command("holders", "Shows which members hold a key of a placed table.") { name, key };
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
@@ -81,15 +83,20 @@ internal static class PlacementCommand
     private static async Task<TablePlacement> AwaitAsync(
         CommandContext context, RaftClusterClient client, TablePlacement placement)
     {
-        var (terminal, time) = (context.Terminal, context.Terminal.Time);
-        var (begun, toldAt) = (time.GetTimestamp(), time.GetTimestamp());
-        var (progress, warned, most) = (new ProgressLine(terminal), new HashSet<string>(), 1);
+        var terminal = context.Terminal;
+var time = context.Terminal.Time;
+        var begun = time.GetTimestamp();
+var toldAt = time.GetTimestamp();
+        var progress = new ProgressLine(terminal);
+var warned = new HashSet<string>();
+var most = 1;
         try
         {
             while (placement is not ({ Settled: true } or { Paused: true, Moving: 0 })
                 && !(context.IsTimeoutStated && time.GetElapsedTime(begun) > context.Timeout))
             {
-                var (moving, waiting) = (placement.Moving, placement.Waiting);
+                var moving = placement.Moving;
+var waiting = placement.Waiting;
                 most = Math.Max(most, moving + waiting);
                 var percent = 100 * (most - moving - waiting) / most;
                 progress.Show(

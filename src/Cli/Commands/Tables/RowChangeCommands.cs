@@ -77,7 +77,9 @@ internal static class RowChangeCommands
         Terminal terminal, GlobalOptions globals, Command command, Argument[] arguments,
         Func<ParseResult, RowChange>? change)
     {
-        var (table, key, ttl) = (RowCommand.TableName(), RowCommand.Key(), Ttl());
+        var table = RowCommand.TableName();
+var key = RowCommand.Key();
+var ttl = Ttl();
         foreach (var argument in (Argument[])[table, key, .. arguments])
         {
             command.Add(argument);
@@ -87,8 +89,8 @@ internal static class RowChangeCommands
         var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
-            var (rows, name) =
-                (client.Table(context.Parsed.GetRequiredValue(table)), context.Parsed.GetRequiredValue(key));
+            var rows = client.Table(context.Parsed.GetRequiredValue(table));
+var name = context.Parsed.GetRequiredValue(key);
             var options = quorum.Onto(new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) }, context.Parsed);
             var result = await (change is null
                 ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)

@@ -28,10 +28,12 @@ internal static class RowCommand
 
     private static Command Get(Terminal terminal, GlobalOptions globals)
     {
-        var (table, key) = (TableName(), Key());
+        var table = TableName();
+var key = Key();
         var command = new Command(
             "get", "Prints a row's JSON; with --json also its revision, version, lease and time left.") { table, key };
-        var (read, quorum) = (new ReadOptionsOf(command), new QuorumOptionsOf(command, writes: false));
+        var read = new ReadOptionsOf(command);
+var quorum = new QuorumOptionsOf(command, writes: false);
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var name = context.Parsed.GetRequiredValue(key);
@@ -69,11 +71,14 @@ internal static class RowCommand
 
     private static Command Put(Terminal terminal, GlobalOptions globals)
     {
-        var (table, key, value) = (TableName(), Key(), InputValue.Argument("json", "The row, a JSON object"));
+        var table = TableName();
+var key = Key();
+var value = InputValue.Argument("json", "The row, a JSON object");
         var ttl = RowChangeCommands.Ttl();
         var lease = new Option<long?>("--lease") { Description = "The row disappears with this lease.", HelpName = "id" };
         var command = new Command("put", "Writes a complete row.") { table, key, value, ttl, lease };
-        var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true, replaces: true));
+        var write = new WriteOptionsOf(command);
+var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
         command.Validators.Add(result =>
         {
             if (result.GetResult(ttl) is not null && result.GetResult(lease) is not null)
@@ -98,9 +103,12 @@ internal static class RowCommand
 
     private static Command Patch(Terminal terminal, GlobalOptions globals)
     {
-        var (table, key, value) = (TableName(), Key(), InputValue.Argument("json", "The changes, a JSON object"));
+        var table = TableName();
+var key = Key();
+var value = InputValue.Argument("json", "The changes, a JSON object");
         var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a member.") { table, key, value };
-        var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true));
+        var write = new WriteOptionsOf(command);
+var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var name = context.Parsed.GetRequiredValue(key);
@@ -114,9 +122,11 @@ internal static class RowCommand
 
     private static Command Insert(Terminal terminal, GlobalOptions globals)
     {
-        var (table, value) = (TableName(), InputValue.Argument("json", "The row, a JSON object"));
+        var table = TableName();
+var value = InputValue.Argument("json", "The row, a JSON object");
         var command = new Command("insert", "Writes a new row and prints the key that was made for it.") { table, value };
-        var (write, quorum) = (new WriteOptionsOf(command, conditions: false), new QuorumOptionsOf(command, writes: true));
+        var write = new WriteOptionsOf(command, conditions: false);
+var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var json = await JsonAsync(context, value, "the row");
@@ -134,9 +144,11 @@ internal static class RowCommand
 
     private static Command Delete(Terminal terminal, GlobalOptions globals)
     {
-        var (table, key) = (TableName(), Key());
+        var table = TableName();
+var key = Key();
         var command = new Command("delete", "Removes a row.") { table, key };
-        var (write, quorum) = (new WriteOptionsOf(command), new QuorumOptionsOf(command, writes: true, replaces: true));
+        var write = new WriteOptionsOf(command);
+var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
         command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
         {
             var name = context.Parsed.GetRequiredValue(key);
@@ -159,7 +171,8 @@ internal static class RowCommand
         };
         var command = new Command("list", "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json.") { table, where };
         var range = new RangeOptionsOf(command);
-        var (read, quorum) = (new ReadOptionsOf(command), new QuorumOptionsOf(command, writes: false));
+        var read = new ReadOptionsOf(command);
+var quorum = new QuorumOptionsOf(command, writes: false);
         command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
         {
             var query = range.From(context.Parsed) with { Where = [.. context.Parsed.GetValue(where) ?? []] };

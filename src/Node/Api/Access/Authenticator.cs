@@ -72,10 +72,22 @@ internal sealed class Authenticator(
                 : await FindNewestAsync(shown.Authorization);
         }
 
-        return await ConfirmAsync() is { } late ? (null, late)
-            : Find(shown) is { } caller ? (caller, null)
-            : Read(name) is var (row, _) && HasEnded(row) ? (null, Ended(row))
-            : (null, new Problem(
+        if (await ConfirmAsync() is { } late)
+{
+return (null, late);
+}
+
+if (Find(shown) is { } caller)
+{
+return (caller, null);
+}
+
+if (Read(name) is var (row, _) && HasEnded(row))
+{
+return (null, Ended(row));
+}
+
+return (null, new Problem(
                 ProblemCode.Unauthenticated, $"the client's certificate is of '{name}', and there is no token of that name: 'raftctl token create {name}' makes it"));
     }
 
@@ -87,9 +99,17 @@ internal sealed class Authenticator(
         }
 
         var token = authorization.AsSpan(Scheme.Length).Trim();
-        return NameIn(token) is { } name && Find(name, token[(name.Length + 1)..]) is { } named
-            ? named
-            : admins.Has(token.ToString()) ? _admin : null;
+        if (NameIn(token) is { } name && Find(name, token[(name.Length + 1)..]) is { } named)
+{
+return named;
+}
+
+if (admins.Has(token.ToString()))
+{
+return _admin;
+}
+
+return null;
     }
 
     private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestAsync(string authorization)

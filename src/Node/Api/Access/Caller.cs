@@ -61,10 +61,20 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Caller AsWriter() => Writer ?? this;
 
     /// <summary>Requires at least the given right.</summary>
-    public Problem? Require(Right right) => Right >= right
-        ? null
-        : Right == Right.Site ? new Problem(ProblemCode.Forbidden, $"the token '{Name}' opens only the tables that are shared with a site called {Name}")
-        : new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}");
+    public Problem? Require(Right right) 
+{
+if (Right >= right)
+{
+return null;
+}
+
+if (Right == Right.Site)
+{
+return new Problem(ProblemCode.Forbidden, $"the token '{Name}' opens only the tables that are shared with a site called {Name}");
+}
+
+return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}");
+}
 
     /// <summary>
     /// Requires that a token which this caller creates or extends expires no later than the caller's own.

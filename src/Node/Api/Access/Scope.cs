@@ -19,7 +19,8 @@ internal sealed record Scope(string Table, string Prefix)
     /// </summary>
     public static Scope Of(string table, KeyRange keys)
     {
-        var (start, end) = (Encoding.UTF8.GetString(keys.Start.Span), Encoding.UTF8.GetString(keys.End.Span));
+        var start = Encoding.UTF8.GetString(keys.Start.Span);
+var end = Encoding.UTF8.GetString(keys.End.Span);
         var isPrefix = KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span);
         return new Scope(table, isPrefix ? start : $"[{start}, {end})") { Keys = keys };
     }
@@ -30,11 +31,17 @@ internal sealed record Scope(string Table, string Prefix)
     {
         var slash = text.IndexOf('/', StringComparison.Ordinal);
         scope = slash < 0 ? new Scope(text, "") : new Scope(text[..slash], text[(slash + 1)..]);
-        return TableChecks.Check("on", scope.Table) is not null
-            ? $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/"
-            : Encoding.UTF8.GetByteCount(scope.Prefix) > FieldLimits.MaximumKeyLength
-                ? $"'{text}' has more than the {FieldLimits.MaximumKeyLength} bytes of a key behind its table"
-                : null;
+        if (TableChecks.Check("on", scope.Table) is not null)
+{
+return $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/";
+}
+
+if (Encoding.UTF8.GetByteCount(scope.Prefix) > FieldLimits.MaximumKeyLength)
+{
+return $"'{text}' has more than the {FieldLimits.MaximumKeyLength} bytes of a key behind its table";
+}
+
+return null;
     }
 
     /// <summary>Whether it contains all rows of another scope.</summary>

@@ -18,8 +18,13 @@ internal sealed class BatchItem : Change
     private readonly OperationInput? _only;
     private readonly TransactionInput _input;
 
-    private BatchItem(TransactionInput input, OperationInput? only, string? key, Hash128 hash) =>
-        (_input, _only, Key, Hash) = (input, only, key, hash);
+    private BatchItem(TransactionInput input, OperationInput? only, string? key, Hash128 hash) 
+{
+_input = input;
+_only = only;
+Key = key;
+Hash = hash;
+}
 
     /// <summary>Its idempotency key; null if it has none.</summary>
     public string? Key { get; }

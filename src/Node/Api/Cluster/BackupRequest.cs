@@ -95,7 +95,8 @@ internal static class BackupRequest
 
     private static async ValueTask<Problem?> OpenAsync(RequestContext request)
     {
-        var (node, options) = (request.Node, request.Options);
+        var node = request.Node;
+var options = request.Options;
         if (node.Consensus.Leadership.IsRebuilding)
         {
             return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: it has no complete replica yet")

@@ -116,7 +116,8 @@ internal static class MemberInput
     /// <summary>Reads a member's zone and weight.</summary>
     public static Problem? ReadPlace(string id, Dictionary<string, string> fields, out string? zone, out int? weight)
     {
-        (zone, weight) = (fields.GetValueOrDefault("zone"), null);
+        zone = fields.GetValueOrDefault("zone");
+weight = null;
         if (fields.Keys.FirstOrDefault(
             name => name is not ("zone" or "weight") && (name, fields[name]) != ("id", id)) is { } other)
         {

@@ -47,7 +47,8 @@ internal sealed class MemberSurvey
 
     private static async Task<MemberReply> AskAsync(NodeServices node, MemberStatus status, ViewSource fetch)
     {
-        var (member, begun) = (status.Member, node.Time.GetTimestamp());
+        var member = status.Member;
+var begun = node.Time.GetTimestamp();
         using var limit = new CancellationTokenSource(TimeLimit, node.Time);
         byte[]? view = null;
         string? failure;
@@ -77,7 +78,8 @@ internal sealed class MemberSurvey
         try
         {
             using var json = JsonDocument.Parse(answer);
-            var (cluster, id) = (json.RootElement.GetProperty("id").GetString(), json.RootElement.GetProperty("node").GetString());
+            var cluster = json.RootElement.GetProperty("id").GetString();
+var id = json.RootElement.GetProperty("node").GetString();
             return cluster == node.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture) && id == member.Id
                 ? null
                 : $"node {id} of cluster {cluster} responds at this address";

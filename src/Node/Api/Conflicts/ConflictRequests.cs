@@ -84,7 +84,8 @@ internal static class ConflictRequests
             ? ReadShared()
             : await CopiedVersions.ListAsync(request, table, start, limit + 1);
         var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
-        var (count, bytes) = (0, 0L);
+        var count = 0;
+var bytes = 0L;
         while (count < Math.Min(found.Count, limit) && bytes < MostBytes)
         {
             bytes += found[count++].Length;
@@ -102,16 +103,26 @@ internal static class ConflictRequests
     private static async ValueTask AnswerSharedAsync(RequestContext request, Table table, byte[] key)
     {
         using var rows = request.Node.Store.Read();
-        var (found, revision) =
-            (SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name)), rows.Position.Revision);
+        var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name));
+var revision = rows.Position.Revision;
         await (found.Versions.Count > 0
             ? request.AnswerAsync(new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision))
             : request.RefuseAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
     }
 
-    private static Problem? Check(RequestContext request, string name, Table? table) =>
-        table is null ? TableChecks.Absent(name)
-            : table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !request.Node.Store.Conflicts.Lost.ContainsKey(name) ? Problem.Malformed(
-                "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them")
-            : null;
+    private static Problem? Check(RequestContext request, string name, Table? table) 
+{
+if (table is null)
+{
+return TableChecks.Absent(name);
+}
+
+if (table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !request.Node.Store.Conflicts.Lost.ContainsKey(name))
+{
+return Problem.Malformed(
+                "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them");
+}
+
+return null;
+}
 }

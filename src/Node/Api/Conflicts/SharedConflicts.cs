@@ -25,14 +25,18 @@ internal static class SharedConflicts
         var keys = SharedRows.KeysOf(table.Name);
         keys = start is { Length: > 0 } ? keys with { Start = SharedRows.KeyOf(table.Name, start) } : keys;
         var found = new List<ShownConflict>();
-        var (key, lost, bytes) = ((byte[]?)null, new List<ShownVersion>(), 0L);
+        var key = (byte[]?)null;
+var lost = new List<ShownVersion>();
+var bytes = 0L;
         foreach (var row in rows.Range(SystemTables.Conflicts, keys, rows.Position.Revision))
         {
             var record = ConflictRecord.Read(row.Value);
             if (key is not null && !record.Key.Span.SequenceEqual(key))
             {
                 found.Add(Read(rows, table, key, sites, lost));
-                (key, lost, bytes) = (null, [], bytes + found[^1].Length);
+                key = null;
+lost = [];
+bytes = bytes + found[^1].Length;
                 if (found.Count + 1 == most || bytes >= ConflictRequests.MostBytes)
                 {
                     return [.. found, new ShownConflict(record.Key.ToArray(), "", [])];
@@ -72,7 +76,8 @@ internal static class SharedConflicts
 
     private static ShownVersion Show(RowVersion version, VersionState state, SiteNames sites)
     {
-        var (stamp, value) = (version.Stamp, version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content);
+        var stamp = version.Stamp;
+var value = version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
         var site = sites.Of(stamp.Origin);
         return new ShownVersion(string.Create(CultureInfo.InvariantCulture, $"{site}-{stamp.Time}"), site, stamp.Time, value, state);
     }

@@ -31,7 +31,8 @@ internal sealed class CopyOptions(string first)
     /// <returns>The validation error; null if they are valid.</returns>
     public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions asked)
     {
-        var (options, copies) = (request.Options, request.Options.Copies);
+        var options = request.Options;
+var copies = request.Options.Copies;
         // An explicit request for a linearizable read overrides the table's defaults.
         var isStrict = copies?.R is null && options.StatesConsistency
             && options.Consistency == ReadConsistency.Linearizable;
@@ -42,17 +43,30 @@ internal sealed class CopyOptions(string first)
                     : options.Consistency == ReadConsistency.Local ? 1 : null),
             Sloppy: copies?.Sloppy ?? (isStrict ? false : null),
             N: n);
-        return options.IfMatch is not null ? NoCondition(HeaderNames.IfMatch)
-            : copies?.W is not null ? Problem.Malformed("w", "w is how many disks must have a write; of a read it is r")
-            : copies?.Resolve is not null ? Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with a write, which replaces what its context shows")
-            : null;
+        if (options.IfMatch is not null)
+{
+return NoCondition(HeaderNames.IfMatch);
+}
+
+if (copies?.W is not null)
+{
+return Problem.Malformed("w", "w is how many disks must have a write; of a read it is r");
+}
+
+if (copies?.Resolve is not null)
+{
+return Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with a write, which replaces what its context shows");
+}
+
+return null;
     }
 
     /// <summary>Reads the options of a write.</summary>
     /// <returns>The validation error; null if they are valid.</returns>
     public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions asked)
     {
-        var (options, copies) = (request.Options, request.Options.Copies);
+        var options = request.Options;
+var copies = request.Options.Copies;
         var isStrict = copies?.W is null && options.StatesDurability;
         asked = new RowOptions(
             W: !isStrict ? copies?.W : options.Durability == Durability.All
@@ -60,13 +74,29 @@ internal sealed class CopyOptions(string first)
                 : AtLeastMajority(request, table, table.Definition.Leaderless!.W),
             Sloppy: copies?.Sloppy ?? (isStrict ? false : null),
             N: n);
-        return options.Condition is { } header ? NoCondition(header)
-            : !options.Fences.IsEmpty ? Problem.Malformed(
-                HeaderNames.Fence, "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done")
-            : options.Durability == Durability.Leader ? Problem.Malformed(
-                HeaderNames.Durability, "this table has no leader: w=1 responds when one disk has the write; nothing was done")
-            : copies?.R is not null ? Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w")
-            : null;
+        if (options.Condition is { } header)
+{
+return NoCondition(header);
+}
+
+if (!options.Fences.IsEmpty)
+{
+return Problem.Malformed(
+                HeaderNames.Fence, "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done");
+}
+
+if (options.Durability == Durability.Leader)
+{
+return Problem.Malformed(
+                HeaderNames.Durability, "this table has no leader: w=1 responds when one disk has the write; nothing was done");
+}
+
+if (copies?.R is not null)
+{
+return Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w");
+}
+
+return null;
     }
 
     /// <summary>

@@ -101,8 +101,16 @@ internal sealed class CopyScan(
     private static Problem? Bind(RangeQuery query, Table table, out RowFilter? filter)
     {
         filter = null;
-        return query.Filters.IsEmpty ? null
-            : RowFilter.Bind(query.Filters, table.Definition, out filter) is { } fault ? Problem.Malformed("where", $"where: {fault.Place} {fault.Detail}")
-            : null;
+        if (query.Filters.IsEmpty)
+{
+return null;
+}
+
+if (RowFilter.Bind(query.Filters, table.Definition, out filter) is { } fault)
+{
+return Problem.Malformed("where", $"where: {fault.Place} {fault.Detail}");
+}
+
+return null;
     }
 }

@@ -67,7 +67,8 @@ internal static class LeaseListing
 
     private static ListedLease Listed(NodeServices node, Row row)
     {
-        var (id, lease) = (LeaseRecord.IdOf(row.Key.Span), LeaseRecord.Read(row.Value.Span));
+        var id = LeaseRecord.IdOf(row.Key.Span);
+var lease = LeaseRecord.Read(row.Value.Span);
         // A lease whose timer has not started yet is about to get its full TTL.
         var remaining = node.Leases.Peek(id) is { } left ? (long)left.TotalMilliseconds : lease.TtlMs;
         return new ListedLease(id, lease.TtlMs, remaining, lease.Owner);

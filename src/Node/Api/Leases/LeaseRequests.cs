@@ -84,7 +84,8 @@ internal static class LeaseRequests
         }
 
         using var view = request.Node.Store.Read();
-        var (position, key) = (view.Position, LeaseRecord.KeyOf(id));
+        var position = view.Position;
+var key = LeaseRecord.KeyOf(id);
         // A lease whose end is only proposed is still there.
         if (answer is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
         {

@@ -47,7 +47,8 @@ internal sealed class LeaseTimes
             return counted;
         }
 
-        var (times, wanted) = (new Dictionary<long, long>(), ids.ToHashSet());
+        var times = new Dictionary<long, long>();
+var wanted = ids.ToHashSet();
         var mayBeStale = request.Options.Consistency != ReadConsistency.Linearizable;
         if (mayBeStale)
         {
@@ -77,7 +78,8 @@ internal sealed class LeaseTimes
             return null;
         }
 
-        var (times, wanted) = (new Dictionary<long, long>(), ids.ToHashSet());
+        var times = new Dictionary<long, long>();
+var wanted = ids.ToHashSet();
         Note(times, wanted, revision, LeaseListing.Find(node, wanted));
         return times;
     }

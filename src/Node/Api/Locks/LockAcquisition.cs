@@ -19,7 +19,10 @@ internal sealed class LockAcquisition : Write, IDisposable
 
     public LockAcquisition(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
-        (_request, _acquire, _wait, _timeLimit) = (request, acquire, wait, request.Options.Wait);
+        _request = request;
+_acquire = acquire;
+_wait = wait;
+_timeLimit = request.Options.Wait;
         _begun = request.Node.Time.GetTimestamp();
     }
 
@@ -106,7 +109,8 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         // Reserve some time to leave the queue and respond before the request times out.
         var reserve = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
-        var (own, whole) = (_wait - Elapsed, _request.Options.Wait - reserve);
+        var own = _wait - Elapsed;
+var whole = _request.Options.Wait - reserve;
         var left = own < whole ? own : whole;
         using var limit = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, Node.Time);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _request.Aborted, Node.Health.Ending);

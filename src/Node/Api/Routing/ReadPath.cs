@@ -31,9 +31,11 @@ internal static class ReadPath
 
     private static async ValueTask RunInTimeAsync(RequestContext request, GatedRead read)
     {
-        var (node, options) = (request.Node, request.Options);
+        var node = request.Node;
+var options = request.Options;
         var mayForward = options.FallsBackToLeader && !options.IsForwarded;
-        var (begun, left) = (node.Time.GetTimestamp(), options.Wait);
+        var begun = node.Time.GetTimestamp();
+var left = options.Wait;
         for (var tries = 0; ; tries++)
         {
             var follows = mayForward && node.Consensus.Leadership.Role != Role.Leader;

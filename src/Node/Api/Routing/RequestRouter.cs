@@ -109,7 +109,8 @@ internal static class RequestRouter
             return null;
         }
 
-        var (home, own) = (HomeDefinition.SiteOf(definition.Homes, key)!, OwnSite.Read(rows));
+        var home = HomeDefinition.SiteOf(definition.Homes, key)!;
+var own = OwnSite.Read(rows);
         if (home == own?.Name)
         {
             // After a restore, a site blocks writes to its own rows from the moment that it leads.

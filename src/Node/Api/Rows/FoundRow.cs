@@ -21,7 +21,8 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
             return new(compacted);
         }
 
-        var (revision, at) = (view.Position.Revision, query.In(view));
+        var revision = view.Position.Revision;
+var at = query.In(view);
         if (request.Node.Definitions.Find(view, table, at) is not { } found)
         {
             return new(TableChecks.Absent(table) with { Revision = revision });

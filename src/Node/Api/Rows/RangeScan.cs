@@ -52,7 +52,8 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     /// <summary>Counts the rows, and disposes of the view.</summary>
     public async ValueTask<long> CountAsync(RequestContext request, IRowReader view, long revision)
     {
-        var (pace, count) = (request.BeginRead(), 0L);
+        var pace = request.BeginRead();
+var count = 0L;
         using (view)
         {
             if (_filter is null && view.CountAtOnce(_query.Table, _query.Range, revision) is { } all)
@@ -127,7 +128,9 @@ internal sealed class RangeScan(RangeQuery asked, RowsQuery read)
     public async ValueTask<Slice> WriteSliceAsync(RequestContext request, Pace pace, RangeWriter rows, IRowReader view, long revision, Slice slice)
     {
         var end = rows.Written + SliceBytes;
-        var (left, last, read) = (slice.Left, slice.LastKey, 0L);
+        var left = slice.Left;
+var last = slice.LastKey;
+var read = 0L;
         foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
         {
             if (pace.IsOver)

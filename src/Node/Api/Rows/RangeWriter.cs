@@ -77,7 +77,9 @@ internal sealed class RangeWriter(
             WriteNow(row, times.TryGetValue(row.Lease, out var left) ? left : null);
         }
 
-        (_held, _heldBytes, _heldRoom) = (null, 0, 0);
+        _held = null;
+_heldBytes = 0;
+_heldRoom = 0;
     }
 
     /// <summary>Ends the response.</summary>

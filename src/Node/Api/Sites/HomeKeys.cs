@@ -93,7 +93,8 @@ internal sealed record HomeKeys(IdempotencyOptions Note, IReadOnlyList<string> O
     public static List<string> FormerHomes(NodeServices node, HomeRoute route, long since)
     {
         using var rows = node.Store.Read();
-        var (homes, sites) = (new List<string?>(), new List<string>());
+        var homes = new List<string?>();
+var sites = new List<string>();
         for (var at = rows.Position.Revision; at >= since;)
         {
             if (at < rows.OldestRevision)

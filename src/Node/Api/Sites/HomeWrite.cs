@@ -119,7 +119,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     /// </summary>
     private async ValueTask AwaitReleaseAsync(Deadline deadline)
     {
-        var (time, begun) = (request.Node.Time, request.Node.Time.GetTimestamp());
+        var time = request.Node.Time;
+var begun = request.Node.Time.GetTimestamp();
         while (_route.IsHeld && time.GetElapsedTime(begun) < _linkWait && deadline.Left > _linkWait / 4)
         {
             request.Node.Sites?.Wake();

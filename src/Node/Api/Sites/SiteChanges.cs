@@ -45,12 +45,15 @@ internal sealed class SiteChanges(
     {
         using var deadline = request.StartDeadline();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, request.Aborted, request.Node.Health.Ending);
-        var (isLast, moved) = (request.Options.Wait == TimeSpan.Zero, false);
-        var (first, before) = (from, (HistoryMark?)null);
+        var isLast = request.Options.Wait == TimeSpan.Zero;
+var moved = false;
+        var first = from;
+var before = (HistoryMark?)null;
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
-            (SitePage page, SharedChanges read) = (null!, null!);
+            SitePage page = null!;
+SharedChanges read = null!;
             var problem = (isLast ? await ConfirmAsync() : null)
                 ?? Read(changes => (page, read) = (changes.Follow(from), changes));
             if (problem is not null)

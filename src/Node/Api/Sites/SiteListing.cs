@@ -30,7 +30,9 @@ internal static class SiteListing
             return new Result.Refused(SiteRemoval.Absent(compared));
         }
 
-        var (own, sites, conflicts) = (OwnSite.Read(rows), request.Node.Sites!.Survey(rows), request.Node.Store.Conflicts);
+        var own = OwnSite.Read(rows);
+var sites = request.Node.Sites!.Survey(rows);
+var conflicts = request.Node.Store.Conflicts;
         var unlinked = SharedChanges.Tables(rows, request.Node.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
             .Where(name => name != own?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
         return new Result.SitesListed(

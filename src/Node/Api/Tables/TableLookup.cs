@@ -13,11 +13,19 @@ internal sealed class TableLookup(string table) : Lookup
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
-        var (found, newest) = (request.Node.Definitions.FindWhole(view, table, revision), view.Position.Revision);
-        return Refusals.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } refused
-            ? new Result.Refused(refused)
-            : found is null ? new Result.Refused(TableChecks.Absent(table) with { Revision = newest })
-            : new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table) : null);
+        var found = request.Node.Definitions.FindWhole(view, table, revision);
+var newest = view.Position.Revision;
+        if (Refusals.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } refused)
+{
+return new Result.Refused(refused);
+}
+
+if (found is null)
+{
+return new Result.Refused(TableChecks.Absent(table) with { Revision = newest });
+}
+
+return new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table) : null);
     }
 }
 

@@ -85,8 +85,16 @@ internal sealed class AddInput(OperationHead head, Operation.Add stated) : Opera
     private static Fault? CheckSummand(TableDefinition definition, string column)
     {
         var at = definition.PlaceOf(column);
-        return at < 0 ? definition.Unknown(column) with { Place = "column" }
-            : definition.Columns[at].Type is ColumnType.Number or ColumnType.Any ? null
-            : new Fault("column", $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it");
+        if (at < 0)
+{
+return definition.Unknown(column) with { Place = "column" };
+}
+
+if (definition.Columns[at].Type is ColumnType.Number or ColumnType.Any)
+{
+return null;
+}
+
+return new Fault("column", $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it");
     }
 }

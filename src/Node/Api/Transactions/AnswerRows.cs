@@ -48,7 +48,8 @@ internal sealed class AnswerRows
             output.Write(Frame.AsSpan(_frameAt..at));
             ItemWriter.Write(json, row, form, keysOnly);
             json.Flush();
-            (written, _frameAt) = (written + json.BytesCommitted, at + 1);
+            written = written + json.BytesCommitted;
+_frameAt = at + 1;
             json.Reset();
         }
 

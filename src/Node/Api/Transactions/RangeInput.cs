@@ -15,7 +15,8 @@ internal sealed class RangeInput(OperationHead head, Operation.Range stated) : O
     {
         var range = reader.Range(head.Table);
         var limit = (int)(reader.Whole("limit", 1, Operation.Range.MaximumLimit) ?? Operation.Range.MaximumLimit);
-        var (keys, count) = (reader.Switch("keys"), reader.Switch("count"));
+        var keys = reader.Switch("keys");
+var count = reader.Switch("count");
         var order = reader.Text("order");
         if (order is not (null or "asc" or "desc"))
         {

@@ -30,7 +30,9 @@ internal sealed record TransactionInput(
     public static Fault? Read(ObjectReader reader, int longestValue, out TransactionInput transaction, string place = "")
     {
         transaction = new TransactionInput([], [], []) { Place = place };
-        var (conditions, then, otherwise) = (reader.Take("if"), reader.Take("then"), reader.Take("else"));
+        var conditions = reader.Take("if");
+var then = reader.Take("then");
+var otherwise = reader.Take("else");
         reader.End();
         if (reader.Fault is { } fault)
         {

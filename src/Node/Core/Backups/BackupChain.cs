@@ -9,7 +9,11 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>A full backup and the increments on top of it, in order.</summary>
 internal sealed class BackupChain
 {
-    private BackupChain(ImmutableArray<string> files, ImmutableArray<BackupHeader> headers) => (Files, Headers) = (files, headers);
+    private BackupChain(ImmutableArray<string> files, ImmutableArray<BackupHeader> headers) 
+{
+Files = files;
+Headers = headers;
+}
 
     /// <summary>The files.</summary>
     public ImmutableArray<string> Files { get; }

@@ -11,7 +11,11 @@ internal sealed class BackupFolder
     private readonly string _folder;
     private readonly List<BackupFolderFile> _files;
 
-    private BackupFolder(string folder, List<BackupFolderFile> files) => (_folder, _files) = (folder, files);
+    private BackupFolder(string folder, List<BackupFolderFile> files) 
+{
+_folder = folder;
+_files = files;
+}
 
     /// <summary>The newest backup; null for none.</summary>
     public BackupFolderFile? Newest => _files.LastOrDefault();

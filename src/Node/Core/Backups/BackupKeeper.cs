@@ -31,7 +31,12 @@ internal sealed partial class BackupKeeper : IAsyncDisposable
 
     private BackupKeeper(BackupSource source, BackupSchedule schedule, IConsensus consensus, AuditLog? audit, TimeProvider time, ILogger log)
     {
-        (_source, _schedule, _consensus, _audit, _time, _log) = (source, schedule, consensus, audit, time, log);
+        _source = source;
+_schedule = schedule;
+_consensus = consensus;
+_audit = audit;
+_time = time;
+_log = log;
         source.Report = new BackupReport(schedule.Folder, null, null, null);
         _running = BackgroundTasks.RunAsync(
             "scheduled backups", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);

@@ -17,7 +17,11 @@ internal sealed class BackupReader : IDisposable
     private int _files;
     private Stream? _copies;
 
-    private BackupReader(Stream source, string name) => (_source, _name) = (source, name);
+    private BackupReader(Stream source, string name) 
+{
+_source = source;
+_name = name;
+}
 
     /// <summary>The backup's header.</summary>
     public BackupHeader Header { get; private set; } = null!;

@@ -39,7 +39,8 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     {
         var name = Encoding.ASCII.GetBytes(file.Name);
         var head = new byte[2 + name.Length + sizeof(long)];
-        (head[0], head[1]) = (BackupFormat.File, (byte)name.Length);
+        head[0] = BackupFormat.File;
+head[1] = (byte)name.Length;
         name.CopyTo(head, 2);
         BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(2 + name.Length), file.Length);
         await WriteAsync(head, token).ConfigureAwait(false);

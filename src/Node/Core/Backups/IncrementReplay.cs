@@ -21,7 +21,8 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     public void Run()
     {
         var header = source.Header;
-        var (reached, goesOn) = (header.Since!.Value, true);
+        var reached = header.Since!.Value;
+var goesOn = true;
         while (true)
         {
             switch (Byte())
@@ -42,7 +43,9 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     target?.Keep(outcome);
                     break;
                 case IncrementEncoder.Progress:
-                    var (part, name, record) = ((ProgressPart)Byte(), Key(), Bytes(UInt32()));
+                    var part = (ProgressPart)Byte();
+var name = Key();
+var record = Bytes(UInt32());
                     target?.KeepProgress(name, part, ProgressRecord.Read(record), isAtEnd: goesOn);
                     break;
                 case IncrementEncoder.FirstOutcome:
@@ -91,12 +94,16 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         for (var left = UInt32(); left > 0; left--)
         {
             var operation = (ChangeOperation)Byte();
-            var (table, key) = (Bytes(Byte()), Key());
+            var table = Bytes(Byte());
+var key = Key();
             switch (operation)
             {
                 case ChangeOperation.Insert or ChangeOperation.Update:
-                    var (created, version, lease) = (Int64(), Int64(), Int64());
-                    var (contentType, value) = (Bytes(Byte()), Bytes(UInt32()));
+                    var created = Int64();
+var version = Int64();
+var lease = Int64();
+                    var contentType = Bytes(Byte());
+var value = Bytes(UInt32());
                     if (applies)
                     {
                         target!.Write(operation, table, key, new RecordedVersion(created, version, lease), contentType, value);
@@ -111,7 +118,8 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
 
                     break;
                 case ChangeOperation.Clear:
-                    var (end, size) = (Key(), new TableSize(Int64(), Int64()));
+                    var end = Key();
+var size = new TableSize(Int64(), Int64());
                     if (applies)
                     {
                         target!.Clear(table, new KeyRange(key, end), size);

@@ -48,7 +48,9 @@ internal sealed class ChangeCursor : IDisposable
     /// <param name="wake">Called when there may be more, instead of completing <see cref="WaitAsync"/>.</param>
     public ChangeCursor(ChangeHub hub, ChangeFilter filter, long next, bool takesEvents = false, Action? wake = null)
     {
-        (_hub, Keys, Next) = (hub, KeyRange.Prefix(filter.Prefix), next);
+        _hub = hub;
+Keys = KeyRange.Prefix(filter.Prefix);
+Next = next;
         _subscriber = new Subscriber(filter, wake) { ReadsRows = !takesEvents };
     }
 
@@ -88,7 +90,8 @@ internal sealed class ChangeCursor : IDisposable
     /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IChangeReceiver receiver, CancellationToken cancellation)
     {
-        (_isAtEnd, _searchable) = (false, MostSearched);
+        _isAtEnd = false;
+_searchable = MostSearched;
         return IsLive ? new(ReadMarked(receiver)) : ReadBehindAsync(receiver, cancellation);
     }
 
@@ -96,7 +99,8 @@ internal sealed class ChangeCursor : IDisposable
     public void MoveTo(long next)
     {
         Part();
-        (Next, _place) = (next, default);
+        Next = next;
+_place = default;
     }
 
     /// <summary>Waits until there may be more, or until <see cref="Wake"/>.</summary>
@@ -115,7 +119,10 @@ internal sealed class ChangeCursor : IDisposable
     private void Part()
     {
         _hub.Part(_subscriber);
-        (_hasJoined, IsLive, _hasRest, _isAtEnd) = (false, false, false, false);
+        _hasJoined = false;
+IsLive = false;
+_hasRest = false;
+_isAtEnd = false;
     }
 
     private async ValueTask<FeedStep> ReadBehindAsync(IChangeReceiver receiver, CancellationToken cancellation)
@@ -169,7 +176,8 @@ internal sealed class ChangeCursor : IDisposable
         var first = _subscriber.Take(reached, _few);
         if (_hasRest)
         {
-            (first, _hasRest) = (Next, false);
+            first = Next;
+_hasRest = false;
             _few.Clear();
         }
 
@@ -191,7 +199,8 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Yields the marked revisions as the hub rendered them.</summary>
     private FeedStep PassEvents(IEventReceiver receiver, long reached)
     {
-        var (first, count) = (Next, _few.Count > 0 ? _few.Count : reached - Next + 1);
+        var first = Next;
+var count = _few.Count > 0 ? _few.Count : reached - Next + 1;
         for (var at = 0L; at < count; at++)
         {
             Next = _few.Count > 0 ? _few[(int)at] : first + at;
@@ -328,7 +337,8 @@ internal sealed class ChangeCursor : IDisposable
             var takesMore = !_subscriber.Filter.Wants(walk.Kind, walk.Table, walk.Key) || receiver.Take(walk);
             if (!takesMore && receiver.LacksRoom)
             {
-                (_place, Position) = (place, Position - 1);
+                _place = place;
+Position = Position - 1;
                 return false;
             }
 

@@ -46,7 +46,11 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <param name="mark">The suffix of a revision in a cursor, which identifies the history.</param>
     public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string mark = "")
     {
-        (_consensus, Store, Limits, Time, Mark) = (consensus, store, limits, time, mark);
+        _consensus = consensus;
+Store = store;
+Limits = limits;
+Time = time;
+Mark = mark;
         _maker = new RenderedEvent.Maker(mark, Tables);
         Recent = new RecentEvents(limits.RecentBytes);
         Dropped = new DroppedHistory(this);
@@ -163,7 +167,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     {
         try
         {
-            var (rests, ended) = (new Gathering(), Time.GetTimestamp());
+            var rests = new Gathering();
+var ended = Time.GetTimestamp();
             while (true)
             {
                 await SomebodyAsync().WaitAsync(_stop.Token);

@@ -36,7 +36,11 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     public bool IsFull => _output.Written >= _end;
 
     /// <inheritdoc/>
-    public void Begin(IFeedOutput output) => (_output, _end) = (output, output.Written + FeedEvents.SliceBytes);
+    public void Begin(IFeedOutput output) 
+{
+_output = output;
+_end = output.Written + FeedEvents.SliceBytes;
+}
 
     /// <inheritdoc/>
     public bool Take(IChangeWalk change)
@@ -55,7 +59,9 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         }
 
         _json.WriteChange(_change, change, (before, after));
-        (_waiting, _isCut, _output.Held) = ((change.Revision, change.Time), false, _change.WrittenCount);
+        _waiting = (change.Revision, change.Time);
+_isCut = false;
+_output.Held = _change.WrittenCount;
         return !IsFull;
     }
 
@@ -86,10 +92,12 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         }
 
         var parts = EventParts.Read(_change.WrittenSpan);
-        (parts.Revision, parts.Milliseconds) = (revision, time / 1000);
+        parts.Revision = revision;
+parts.Milliseconds = time / 1000;
         envelope.Write(_output.BeginEvent(isLast ? revision : 0), parts);
         _output.EndEvent();
-        (_waiting, _output.Held) = (null, 0);
+        _waiting = null;
+_output.Held = 0;
         _change = _change.Capacity > KeptCapacity ? new() : _change;
         _change.ResetWrittenCount();
     }

@@ -29,7 +29,8 @@ internal sealed class Feed : IDisposable
     {
         var shaper = new RowShaper(hub.Tables);
         var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
-        (_hub, _rows) = (hub, withRows ? new SnapshotRows(filter, shaper, enveloped) : null);
+        _hub = hub;
+_rows = withRows ? new SnapshotRows(filter, shaper, enveloped) : null;
         _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
         _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver);
         hub.Add(this);
@@ -45,7 +46,23 @@ internal sealed class Feed : IDisposable
     public bool IsInside => _events.IsInside;
 
     /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
-    public FeedPlace Where => Next == 0 ? FeedPlace.InRows : _cursor.IsLive ? FeedPlace.AtEnd : FeedPlace.Behind;
+    public FeedPlace Where 
+{
+get
+{
+if (Next == 0)
+{
+return FeedPlace.InRows;
+}
+
+if (_cursor.IsLive)
+{
+return FeedPlace.AtEnd;
+}
+
+return FeedPlace.Behind;
+}
+}
 
     /// <summary>The first relevant revision that it has not processed, for metrics.</summary>
     /// <param name="applied">The newest revision.</param>

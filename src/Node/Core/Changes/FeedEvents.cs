@@ -29,7 +29,11 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     public bool LacksRoom => _output.LacksRoom;
 
     /// <summary>Begins a slice.</summary>
-    public void Begin(IFeedOutput output) => (_output, _end) = (output, output.Written + SliceBytes);
+    public void Begin(IFeedOutput output) 
+{
+_output = output;
+_end = output.Written + SliceBytes;
+}
 
     /// <inheritdoc/>
     public bool Take(RenderedEvent rendered) => _output.Write(rendered, filter);

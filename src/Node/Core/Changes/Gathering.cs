@@ -37,7 +37,8 @@ internal sealed class Gathering
     /// </param>
     public TimeSpan Next(TimeSpan took, TimeSpan idle)
     {
-        (var shorter, _tookBefore) = (took < _tookBefore ? took : _tookBefore, took);
+        var shorter = took < _tookBefore ? took : _tookBefore;
+_tookBefore = took;
         _owed = TimeSpan.FromTicks(Math.Clamp((_owed - idle + (shorter * Rest)).Ticks, -_mostSaved.Ticks, Longest.Ticks));
         return _owed < _shortest ? TimeSpan.Zero : _owed;
     }

@@ -46,7 +46,9 @@ internal sealed class RecentEvents(long most)
         lock (_gate)
         {
             Array.Clear(_events);
-            (_first, _next, _bytes) = (next, next, 0);
+            _first = next;
+_next = next;
+_bytes = 0;
         }
     }
 

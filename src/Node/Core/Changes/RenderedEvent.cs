@@ -19,8 +19,13 @@ internal sealed class RenderedEvent
     private readonly int _data;
     private readonly HashSet<Subscriber>? _wantedBy;
 
-    private RenderedEvent(byte[] framed, int data, byte[] names, Piece[] pieces) =>
-        (_framed, _data, _names, _pieces) = (framed, data, names, pieces);
+    private RenderedEvent(byte[] framed, int data, byte[] names, Piece[] pieces) 
+{
+_framed = framed;
+_data = data;
+_names = names;
+_pieces = pieces;
+}
 
     private RenderedEvent(IEnumerable<Subscriber> wantedBy)
         : this([], 0, [], []) =>
@@ -149,7 +154,8 @@ internal sealed class RenderedEvent
 
         private void Add(IChangeWalk walk)
         {
-            var (start, name) = (_framed.WrittenCount, _names.WrittenCount);
+            var start = _framed.WrittenCount;
+var name = _names.WrittenCount;
             _json.WriteChange(_framed, walk, _shaper.Read(walk));
             _names.Write(walk.Table);
             _names.Write(walk.Key);

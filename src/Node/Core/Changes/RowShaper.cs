@@ -21,7 +21,8 @@ internal sealed class RowShaper(Definitions tables)
     /// <summary>Reads both versions of the iterator's current change.</summary>
     public (Row? Before, Row? After) Read(IChangeWalk change)
     {
-        var (before, after) = (change.ReadBefore(), change.ReadAfter());
+        var before = change.ReadBefore();
+var after = change.ReadAfter();
         return change.Rows is { } rows
             ? (Shape(rows, change.Table, change.Revision, before), Shape(rows, change.Table, change.Revision, after))
             : (before, after);

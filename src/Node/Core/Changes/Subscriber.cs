@@ -63,7 +63,9 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
         _isReset = false;
         lock (_marks)
         {
-            (_first, _last, _count) = (0, 0, 0);
+            _first = 0;
+_last = 0;
+_count = 0;
         }
     }
 

@@ -83,7 +83,8 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     private Operation.TrimLease? NextStep(long id, long term, long most, long room)
     {
         using var view = store.Read();
-        var (rows, memory) = (ImmutableArray.CreateBuilder<RowName>(), 0L);
+        var rows = ImmutableArray.CreateBuilder<RowName>();
+var memory = 0L;
         var cost = room < long.MaxValue ? new EntryCost(view, room) : null;
         foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
         {

@@ -72,7 +72,8 @@ public sealed partial class LeaseKeeper
     /// <remarks>Rows count by the memory that their removal takes, so a long key counts as several.</remarks>
     private List<List<DueLease>> Divide(List<DueLease> leases)
     {
-        var (parts, memory) = (new List<List<DueLease>>(), 0L);
+        var parts = new List<List<DueLease>>();
+var memory = 0L;
         using var view = _store.Read();
         foreach (var lease in leases)
         {

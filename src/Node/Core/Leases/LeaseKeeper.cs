@@ -47,7 +47,10 @@ public sealed partial class LeaseKeeper : ILeaseListener, IAsyncDisposable
     /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
     public LeaseKeeper(IConsensus consensus, IStateMachine store, TimeProvider time, Action<StorageException>? fail = null)
     {
-        (_consensus, _store, _time, _fail) = (consensus, store, time, fail ?? consensus.Fail);
+        _consensus = consensus;
+_store = store;
+_time = time;
+_fail = fail ?? consensus.Fail;
         _origin = time.GetTimestamp();
         _timer = time.CreateTimer(_ => OnTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }

@@ -25,11 +25,25 @@ internal sealed record Column(string Name, ColumnType Type, bool Nullable, Colum
     /// <summary>
     /// Returns what is wrong with a name, or null. Colons are forbidden because one ends the name in a filter.
     /// </summary>
-    public static string? CheckName(string name) =>
-        name.Length == 0 ? "is empty"
-        : Encoding.UTF8.GetByteCount(name) > LongestName ? $"has more than {LongestName} bytes"
-        : name.Contains(':', StringComparison.Ordinal) || name.Any(char.IsControl) ? "has a colon or a control character"
-        : null;
+    public static string? CheckName(string name) 
+{
+if (name.Length == 0)
+{
+return "is empty";
+}
+
+if (Encoding.UTF8.GetByteCount(name) > LongestName)
+{
+return $"has more than {LongestName} bytes";
+}
+
+if (name.Contains(':', StringComparison.Ordinal) || name.Any(char.IsControl))
+{
+return "has a colon or a control character";
+}
+
+return null;
+}
 }
 
 /// <summary>The value of a column in a new row that omits it.</summary>

@@ -64,12 +64,27 @@ internal static class HomeDefinition
             return definition.Homes.IsEmpty ? null : new Fault("home", "goes with \"conflicts\":\"home\"");
         }
 
-        return definition.Leaderless is not null ? null
-            : definition.Sites.IsEmpty ? new Fault("conflicts", "can't be home in a table that is not shared: its leader orders all writes")
-            : definition.Homes.All(static home => home.Prefix.Length > 0) ? new Fault("home", "says nothing of all other keys: add \"\":\"SITE\"")
-            : definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } stranger
-                ? new Fault(Places.Member("home", stranger.Prefix), $"is none of the table's sites: {string.Join(", ", definition.Sites)}")
-            : null;
+        if (definition.Leaderless is not null)
+{
+return null;
+}
+
+if (definition.Sites.IsEmpty)
+{
+return new Fault("conflicts", "can't be home in a table that is not shared: its leader orders all writes");
+}
+
+if (definition.Homes.All(static home => home.Prefix.Length > 0))
+{
+return new Fault("home", "says nothing of all other keys: add \"\":\"SITE\"");
+}
+
+if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } stranger)
+{
+return new Fault(Places.Member("home", stranger.Prefix), $"is none of the table's sites: {string.Join(", ", definition.Sites)}");
+}
+
+return null;
     }
 
     /// <summary>Validates a requested change of the homes, and computes the homes to store.</summary>

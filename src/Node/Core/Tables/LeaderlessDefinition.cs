@@ -51,29 +51,58 @@ internal static class LeaderlessDefinition
     /// </summary>
     /// <param name="definition">The definition, as far as it was read.</param>
     /// <param name="conflicts">The specified conflict rule; null if omitted.</param>
-    public static Fault? Check(TableDefinition definition, ConflictRule? conflicts) =>
-        definition.Leaderless is null
-            ? conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty ? null
-                : new Fault("conflicts", "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]")
-        : definition.Conflicts == ConflictRule.Home ? new Fault("conflicts", "can't be home, which needs one writing cluster: a table with a leader has that")
-        : definition.Key == TableKey.Revision ? new Fault(
-            "key", "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID")
-        : definition.MaxRows is not null ? new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes")
-        : definition.MaxBytes is not null ? new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes")
-        : null;
+    public static Fault? Check(TableDefinition definition, ConflictRule? conflicts) 
+{
+if (definition.Leaderless is null)
+{
+return conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty ? null
+                : new Fault("conflicts", "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]");
+}
+
+if (definition.Conflicts == ConflictRule.Home)
+{
+return new Fault("conflicts", "can't be home, which needs one writing cluster: a table with a leader has that");
+}
+
+if (definition.Key == TableKey.Revision)
+{
+return new Fault(
+            "key", "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID");
+}
+
+if (definition.MaxRows is not null)
+{
+return new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes");
+}
+
+if (definition.MaxBytes is not null)
+{
+return new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes");
+}
+
+return null;
+}
 
     /// <summary>
     /// Rejects a change that adds or removes <c>leaderless</c>, or that changes a conflict rule on which the stored
     /// rows depend.
     /// </summary>
-    public static Fault? CheckChange(TableDefinition before, TableDefinition wanted) =>
-        before.Leaderless is null != wanted.Leaderless is null
-            ? new Fault("leaderless", before.Leaderless is null
+    public static Fault? CheckChange(TableDefinition before, TableDefinition wanted) 
+{
+if (before.Leaderless is null != wanted.Leaderless is null)
+{
+return new Fault("leaderless", before.Leaderless is null
                 ? "can't be added to a table whose rows the leader writes: make a new table"
-                : "can't be removed from a table: make a new one")
-        : before.Conflicts != wanted.Conflicts && !((before.Sites.IsEmpty || wanted.Sites.IsEmpty) && before.Leaderless is null)
-            ? new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that")
-            : null;
+                : "can't be removed from a table: make a new one");
+}
+
+if (before.Conflicts != wanted.Conflicts && !((before.Sites.IsEmpty || wanted.Sites.IsEmpty) && before.Leaderless is null))
+{
+return new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that");
+}
+
+return null;
+}
 
     /// <summary>Writes the members; none for a table with a leader.</summary>
     /// <param name="json">The output.</param>

@@ -31,9 +31,17 @@ internal static class MergeDefinition
             ColumnRule.Map => ColumnType.Object,
             _ => column.Type,
         };
-        return type != column.Type ? new Fault("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}")
-            : column.Merge != ColumnRule.Newest && column.Nullable ? new Fault("nullable", $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value")
-            : null;
+        if (type != column.Type)
+{
+return new Fault("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}");
+}
+
+if (column.Merge != ColumnRule.Newest && column.Nullable)
+{
+return new Fault("nullable", $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value");
+}
+
+return null;
     }
 
     /// <summary>Checks that columns have merge rules only in a table whose conflict rule is merge.</summary>

@@ -21,9 +21,23 @@ internal static class Places
     public static string Item(string place, int at) => string.Create(CultureInfo.InvariantCulture, $"{place}[{at}]");
 
     /// <summary>Appends a relative path to another path.</summary>
-    public static string Join(string outer, string inner) =>
-        outer.Length == 0 ? inner
-        : inner.Length == 0 ? outer
-        : inner[0] == '[' ? outer + inner
-        : $"{outer}.{inner}";
+    public static string Join(string outer, string inner) 
+{
+if (outer.Length == 0)
+{
+return inner;
+}
+
+if (inner.Length == 0)
+{
+return outer;
+}
+
+if (inner[0] == '[')
+{
+return outer + inner;
+}
+
+return $"{outer}.{inner}";
+}
 }

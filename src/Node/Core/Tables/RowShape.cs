@@ -41,7 +41,8 @@ internal sealed class RowShape(TableDefinition definition)
             isSame &= at == next;
             next++;
             reader.Read();
-            var (token, start) = (reader.TokenType, (int)reader.TokenStartIndex);
+            var token = reader.TokenType;
+var start = (int)reader.TokenStartIndex;
             reader.Skip();
             if (at >= 0 && IsShown(definition.Columns[at], token))
             {

@@ -54,11 +54,25 @@ internal static class SitesDefinition
     }
 
     /// <summary>Rejects settings that a shared table can't have.</summary>
-    public static Fault? Check(TableDefinition definition) =>
-        definition.Sites.IsEmpty ? null
-        : definition.Leaderless is not null ? new Fault("sites", "can't share a table without a leader: a table is one of the two")
-        : definition.Key == TableKey.Revision ? new Fault("key", "can't be revision in a shared table: two sites would make the same keys")
-        : null;
+    public static Fault? Check(TableDefinition definition) 
+{
+if (definition.Sites.IsEmpty)
+{
+return null;
+}
+
+if (definition.Leaderless is not null)
+{
+return new Fault("sites", "can't share a table without a leader: a table is one of the two");
+}
+
+if (definition.Key == TableKey.Revision)
+{
+return new Fault("key", "can't be revision in a shared table: two sites would make the same keys");
+}
+
+return null;
+}
 
     /// <summary>Whether two definitions are equal apart from their sites and homes.</summary>
     public static bool IsSameShape(TableDefinition one, TableDefinition other) =>

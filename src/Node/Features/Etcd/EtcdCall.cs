@@ -81,7 +81,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>Sets the method and the message to use if the request must be forwarded to the leader.</summary>
     public EtcdCall Asking(LeaderMethod method, IMessage request)
     {
-        (Method, Request) = (method, request);
+        Method = method;
+Request = request;
         return this;
     }
 

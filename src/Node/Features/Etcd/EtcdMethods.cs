@@ -28,8 +28,8 @@ internal sealed class EtcdMethods
         var proposals = new EtcdProposals(api);
         _longestRequest = api.Options.EtcdMaxRequest;
         var reads = new EtcdReads(api, proposals);
-        var (ranges, transactions) =
-            (new RangeService(headers, reads), new TransactionService(api, headers, proposals, reads));
+        var ranges = new RangeService(headers, reads);
+var transactions = new TransactionService(api, headers, proposals, reads);
         var rows = new KeyValueService(api, headers, proposals, reads, transactions);
         AddRows(ranges, rows, transactions);
         Add("Watch/Watch", "watch", new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync()));
@@ -46,7 +46,8 @@ internal sealed class EtcdMethods
         AddUsers(new AuthService(api, headers, reads), new UserService(api, headers, access));
         AddRoles(new RoleService(headers, access));
         Record();
-        (Grpc, Json) = (_byGrpc.ToFrozenDictionary(StringComparer.Ordinal), _byJson.ToFrozenDictionary(StringComparer.Ordinal));
+        Grpc = _byGrpc.ToFrozenDictionary(StringComparer.Ordinal);
+Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     }
 
     /// <summary>The methods by gRPC path, <c>/package.Service/Method</c>.</summary>
@@ -226,7 +227,8 @@ internal sealed class EtcdMethods
 
     private void Add(string grpc, string? json, EtcdMethod method)
     {
-        (method.Name, method.Number) = (grpc[(grpc.LastIndexOf('.') + 1)..], _byGrpc.Count + 1);
+        method.Name = grpc[(grpc.LastIndexOf('.') + 1)..];
+method.Number = _byGrpc.Count + 1;
         method.Needs = EtcdPermissions.Of(method.Name);
         method.ShowsUse = EtcdUse.IsShownBy(method.Name);
         _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);

@@ -37,10 +37,20 @@ internal sealed class EtcdServer(Http.HttpServices api)
         || Probes.Is(request, path);
 
     /// <summary>Handles a request of an etcd client.</summary>
-    public ValueTask AnswerAsync(Call call, string path) =>
-        GrpcStream.Is(call.Request) ? AnswerGrpcAsync(call, path)
-        : JsonMethodOf(path) is { } method ? AnswerJsonAsync(call, method)
-        : _probes.AnswerAsync(call.Http, path);
+    public ValueTask AnswerAsync(Call call, string path) 
+{
+if (GrpcStream.Is(call.Request))
+{
+return AnswerGrpcAsync(call, path);
+}
+
+if (JsonMethodOf(path) is { } method)
+{
+return AnswerJsonAsync(call, method);
+}
+
+return _probes.AnswerAsync(call.Http, path);
+}
 
     /// <summary>The method that a path of the JSON gateway names; null for any other path.</summary>
     private static string? JsonMethodOf(string path) =>

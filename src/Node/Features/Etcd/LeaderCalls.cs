@@ -48,7 +48,8 @@ internal static class LeaderCalls
     public static async ValueTask<(Forwarded End, EtcdStatus? Status)> SendAsync(
         EtcdCall call, Member leader, Deadline deadline)
     {
-        var (method, forwarder) = (call.Method!, call.Http.Api.Forwarder);
+        var method = call.Method!;
+var forwarder = call.Http.Api.Forwarder;
         using var request = forwarder.PostTo(leader, $"/etcdserverpb.{method.Name}", call.Shown);
         using var body = new ForwardedBody(GrpcFrames.Frame(call.Request.ToByteArray()));
         request.Content = body;

@@ -27,7 +27,8 @@ internal sealed class AllowedOrigins
 
     public static ValueTask AnswerPreflightAsync(Call call)
     {
-        var (asked, headers) = (call.Request.Headers, call.Response.Headers);
+        var asked = call.Request.Headers;
+var headers = call.Response.Headers;
         call.SetHeaders(StatusCodes.Status204NoContent, revision: 0);
         headers.AccessControlAllowMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
         headers.AccessControlMaxAge = "600";

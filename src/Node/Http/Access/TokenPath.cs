@@ -19,12 +19,20 @@ internal static class TokenPath
     }
 
     /// <summary>Rejects options that make no sense for a token.</summary>
-    public static Problem? RefuseOptions(RequestOptions options) =>
-        options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there")
-            : options.Durability == Durability.Leader
-                ? Problem.Malformed(HeaderNames.Durability, "a token that may be lost again, or come back, is none: quorum or all")
-                : null;
+    public static Problem? RefuseOptions(RequestOptions options) 
+{
+if (options.Condition is { } header)
+{
+return Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there");
+}
+
+if (options.Durability == Durability.Leader)
+{
+return Problem.Malformed(HeaderNames.Durability, "a token that may be lost again, or come back, is none: quorum or all");
+}
+
+return null;
+}
 }
 
 /// <summary><c>DELETE /v1/tokens/{name}</c>: revokes a token.</summary>

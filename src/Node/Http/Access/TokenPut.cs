@@ -90,7 +90,8 @@ internal static class TokenPut
 
     private static DateTimeOffset? ReadEnd(ObjectReader reader, DateTimeOffset now)
     {
-        var (ttl, expires) = (reader.Text("ttl"), reader.Text("expires"));
+        var ttl = reader.Text("ttl");
+var expires = reader.Text("expires");
         if (ttl is not null && expires is not null)
         {
             reader.Fail("ttl", "can't stand beside expires: state one of them");

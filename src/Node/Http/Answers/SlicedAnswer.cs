@@ -51,7 +51,8 @@ internal static class SlicedAnswer
     /// <returns>Whether the response can continue.</returns>
     public static async ValueTask<bool> FlushAsync(Call call, bool holdsRoom)
     {
-        var (body, stall) = (call.Response.BodyWriter, call.Api.LongestStall);
+        var body = call.Response.BodyWriter;
+var stall = call.Api.LongestStall;
         var rejected = call.Api.Budgets.Responses.Rejected;
         // With the default, that is one more second for each 64 KiB.
         var longest = stall * (1 + ((body.UnflushedBytes >> 16) / 60.0));

@@ -84,10 +84,18 @@ internal static class PostBatch
         }
     }
 
-    private static Problem? RefuseHeaders(RequestOptions options) =>
-        options.IdempotencyKey is not null
-            ? Problem.Malformed(HeaderNames.IdempotencyKey, "Idempotency-Key is of one write; each item of a batch has an idempotencyKey of its own")
-            : options.Condition is { } header
-                ? Problem.Malformed(header, $"{header} is about one row; an item that is a transaction has conditions of its own")
-                : null;
+    private static Problem? RefuseHeaders(RequestOptions options) 
+{
+if (options.IdempotencyKey is not null)
+{
+return Problem.Malformed(HeaderNames.IdempotencyKey, "Idempotency-Key is of one write; each item of a batch has an idempotencyKey of its own");
+}
+
+if (options.Condition is { } header)
+{
+return Problem.Malformed(header, $"{header} is about one row; an item that is a transaction has conditions of its own");
+}
+
+return null;
+}
 }

@@ -38,7 +38,8 @@ internal static class ClusterView
         var usage = space is null ? null : await space.UsageAsync(aborted);
         // Read once, so that the index, the revision and the hash belong together.
         var applied = api.Store.Applied;
-        var (status, load) = (api.Consensus.Status, api.Diagnosis.Load);
+        var status = api.Consensus.Status;
+var load = api.Diagnosis.Load;
         var body = new ClusterBody(
             IdOf(api), api.Options.Cluster, api.History.Epoch, status.Self.Id, HttpCodes.Text(status.Role), LeaderBody.Of(status.Leader),
             status.LeaderUnreachable, status.Term,

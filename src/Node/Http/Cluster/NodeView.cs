@@ -56,7 +56,9 @@ internal static class NodeView
 
     private static NodeBody Read(HttpServices api)
     {
-        var (options, history, status) = (api.Options, KeptHistory.Of(api), api.Consensus.Status);
+        var options = api.Options;
+var history = KeptHistory.Of(api);
+var status = api.Consensus.Status;
         var peers = status.Members.Where(member => member.Member.Id != options.Node);
         return new(
             options.Node, Product.Version, ProtocolRange.Newest,

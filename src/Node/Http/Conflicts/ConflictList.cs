@@ -37,7 +37,8 @@ internal static class ConflictList
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var shape = new RowShape(page.Table.Definition);
-        var (count, length) = (0, 0L);
+        var count = 0;
+var length = 0L;
         while (count < page.Items.Count && length < ConflictRequests.MostBytes)
         {
             length += VersionAnswers.LengthOf(page.Items[count++], shape);

@@ -100,7 +100,8 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     /// </summary>
     private void WriteProgress()
     {
-        var (sent, applied) = (feed.Next - 1, _hub.Store.Applied.Revision);
+        var sent = feed.Next - 1;
+var applied = _hub.Store.Applied.Revision;
         writer.Progress(Math.Min(sent, applied), resumable: sent <= applied);
     }
 

@@ -40,7 +40,8 @@ internal static class ReadChanges
     private static ValueTask AnswerAsync(Call call, FeedQuery query)
     {
         var usual = query.IsDebezium ? FeedForm.Lines : FeedForm.Events;
-        var (api, form) = (call.Api, FeedForms.Of(call.Request.Headers.Accept.ToString(), usual));
+        var api = call.Api;
+var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), usual);
         if (query.Check(call, out var revision) is { } problem)
         {
             return call.RefuseAsync(problem);

@@ -41,7 +41,9 @@ internal sealed class Forwarder : IDisposable
     /// <param name="known">Returns the current members.</param>
     public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> known)
     {
-        (_node, _security, _time) = (options.Node, options.Security, time);
+        _node = options.Node;
+_security = options.Security;
+_time = time;
         _http = new HttpMessageInvoker(options.Network ?? _security.Secure(new SocketsHttpHandler
         {
             UseProxy = false,

@@ -8,11 +8,20 @@ namespace RaftCluster.Node.Http.Leaderless;
 internal static class CopiedRows
 {
     /// <summary>Lists rows.</summary>
-    public static ValueTask GetAsync(Call call, Table table) =>
-        CopyOptions.OfRead(call, table, CopyParameters.TakeN(call), out var options) is { } wrong
-            ? call.RefuseAsync(wrong)
-        : RangeParameters.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem ? call.RefuseAsync(problem)
-        : CopyScan.RunAsync(call, table, query, options);
+    public static ValueTask GetAsync(Call call, Table table) 
+{
+if (CopyOptions.OfRead(call, table, CopyParameters.TakeN(call), out var options) is { } wrong)
+{
+return call.RefuseAsync(wrong);
+}
+
+if (RangeParameters.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem)
+{
+return call.RefuseAsync(problem);
+}
+
+return CopyScan.RunAsync(call, table, query, options);
+}
 
     public static async ValueTask ShowAsync(Call call, Result.CopyRange range)
     {

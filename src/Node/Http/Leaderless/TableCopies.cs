@@ -26,9 +26,20 @@ internal static class TableCopies
     }
 
     /// <summary>Compares the replicas now.</summary>
-    public static ValueTask PostAsync(Call call) => call.Query.TakeSwitch("accept-loss", out var acceptsLoss) is { } unclear ? call.RefuseAsync(unclear)
-        : ReadTable(call, out var table) is { } problem ? call.RefuseAsync(problem)
-        : CopyTableRequests.CompareAsync(call, table, acceptsLoss);
+    public static ValueTask PostAsync(Call call) 
+{
+if (call.Query.TakeSwitch("accept-loss", out var acceptsLoss) is { } unclear)
+{
+return call.RefuseAsync(unclear);
+}
+
+if (ReadTable(call, out var table) is { } problem)
+{
+return call.RefuseAsync(problem);
+}
+
+return CopyTableRequests.CompareAsync(call, table, acceptsLoss);
+}
 
     public static ValueTask ShowAsync(Call call, Result.CopiesCompared compared)
     {

@@ -21,12 +21,20 @@ internal static class LeasePath
     /// Rejects options that make no sense for a lease or a lock: a condition on an entity tag, or a response before the
     /// commit.
     /// </summary>
-    public static Problem? RefuseOptions(RequestOptions options) =>
-        options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag")
-            : options.Durability == Consensus.Durability.Leader
-                ? Problem.Malformed(HeaderNames.Durability, "a lease or a lock that may be lost again is none: quorum or all")
-                : null;
+    public static Problem? RefuseOptions(RequestOptions options) 
+{
+if (options.Condition is { } header)
+{
+return Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag");
+}
+
+if (options.Durability == Consensus.Durability.Leader)
+{
+return Problem.Malformed(HeaderNames.Durability, "a lease or a lock that may be lost again is none: quorum or all");
+}
+
+return null;
+}
 
     /// <summary>Formats milliseconds as a duration, such as <c>10s</c>.</summary>
     public static string Show(long milliseconds) => Duration.Format(TimeSpan.FromMilliseconds(milliseconds));

@@ -12,7 +12,9 @@ internal static class ReadLeases
     /// <summary>Handles the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
-        var (ids, start, limit) = (call.Query.Take("ids"), call.Query.Take("start"), call.Query.Take("limit"));
+        var ids = call.Query.Take("ids");
+var start = call.Query.Take("start");
+var limit = call.Query.Take("limit");
         if ((call.Query.RefuseRest("ids", "start", "limit") ?? LeasePath.RefuseOptions(call.Options)) is { } problem)
         {
             return call.RefuseAsync(problem);

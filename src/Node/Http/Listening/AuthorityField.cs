@@ -106,7 +106,8 @@ internal static class AuthorityField
     private static string? Decode(ReadOnlySpan<byte> coded)
     {
         var text = new StringBuilder(coded.Length * 8 / 5);
-        var (code, length) = (0, 0);
+        var code = 0;
+var length = 0;
         for (var bit = 0; bit < coded.Length * 8; bit++)
         {
             code = (code << 1) | ((coded[bit >> 3] >> (7 - (bit & 7))) & 1);
@@ -126,7 +127,8 @@ internal static class AuthorityField
             if (letter >= 0)
             {
                 text.Append(Letters[letter]);
-                (code, length) = (0, 0);
+                code = 0;
+length = 0;
             }
             else if (length >= LongestCode)
             {

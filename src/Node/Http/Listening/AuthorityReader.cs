@@ -107,12 +107,14 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
     private async ValueTask<ReadResult> ReadFramesAsync(CancellationToken stop)
     {
-        var (isCanceled, isCompleted) = (false, false);
+        var isCanceled = false;
+var isCompleted = false;
         while (_isExamined && !isCanceled && !isCompleted)
         {
             var read = await input.ReadAsync(stop);
             Take(read);
-            (isCanceled, isCompleted) = (read.IsCanceled, read.IsCompleted);
+            isCanceled = read.IsCanceled;
+isCompleted = read.IsCompleted;
         }
 
         return Show(isCanceled, isCompleted);
@@ -229,7 +231,9 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
             .. frame.AsSpan(begin + field.At.End.Value),
         ];
         var length = changed.Length - HeaderLength;
-        (changed[0], changed[1], changed[2]) = ((byte)(length >> 16), (byte)(length >> 8), (byte)length);
+        changed[0] = (byte)(length >> 16);
+changed[1] = (byte)(length >> 8);
+changed[2] = (byte)length;
         return changed;
     }
 }

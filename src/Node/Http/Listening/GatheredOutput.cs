@@ -27,7 +27,8 @@ internal static class GatheredOutput
             return;
         }
 
-        var (transport, answers) = (connection.Transport, new Pipe(_options));
+        var transport = connection.Transport;
+var answers = new Pipe(_options);
         var sending = SendAsync(answers.Reader, transport.Output);
         connection.Transport = new DuplexPipe(transport.Input, answers.Writer);
         try

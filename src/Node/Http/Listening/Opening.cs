@@ -52,9 +52,21 @@ internal static class Opening
         Span<byte> begin = stackalloc byte[Http2.Length];
         begin = begin[..(int)Math.Min(buffer.Length, begin.Length)];
         buffer.Slice(0, begin.Length).CopyTo(begin);
-        return begin.StartsWith(Http2) ? Speech.Http2
-            : begin.StartsWith(Tls) ? Speech.Tls
-            : Http2.StartsWith(begin) || Tls.StartsWith(begin) ? null
-            : Speech.Other;
+        if (begin.StartsWith(Http2))
+{
+return Speech.Http2;
+}
+
+if (begin.StartsWith(Tls))
+{
+return Speech.Tls;
+}
+
+if (Http2.StartsWith(begin) || Tls.StartsWith(begin))
+{
+return null;
+}
+
+return Speech.Other;
     }
 }

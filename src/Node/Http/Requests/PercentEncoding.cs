@@ -54,10 +54,20 @@ internal static class PercentEncoding
 
     /// <summary>Decodes a name or a value of a query, in which <c>+</c> is a space.</summary>
     /// <returns>Null when an escape is malformed or the text is not UTF-8.</returns>
-    public static string? DecodeQuery(ReadOnlySpan<char> text) =>
-        !text.ContainsAny('%', '+') ? text.ToString()
-        : DecodeQueryBytes(text) is { } bytes && Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes)
-        : null;
+    public static string? DecodeQuery(ReadOnlySpan<char> text) 
+{
+if (!text.ContainsAny('%', '+'))
+{
+return text.ToString();
+}
+
+if (DecodeQueryBytes(text) is { } bytes && Utf8.IsValid(bytes))
+{
+return Encoding.UTF8.GetString(bytes);
+}
+
+return null;
+}
 
     /// <summary>Decodes a value of a query that may be any bytes.</summary>
     /// <returns>Null when an escape is malformed.</returns>

@@ -20,7 +20,11 @@ internal sealed class RequestOptions : CallerOptions
     private readonly SessionHistory _history;
     private uint _stated;
 
-    private RequestOptions(SessionHistory history, TimeSpan wait) => (_history, Wait) = (history, wait);
+    private RequestOptions(SessionHistory history, TimeSpan wait) 
+{
+_history = history;
+Wait = wait;
+}
 
     /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
     public SessionToken Session { get; private set; }

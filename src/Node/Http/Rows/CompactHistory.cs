@@ -30,7 +30,8 @@ internal static class CompactHistory
         {
             var revision = 0L;
             TimeSpan? age = null;
-            var (raises, isForced) = (false, false);
+            var raises = false;
+var isForced = false;
             problem ??= Read(request!.Json, out revision, out age, out raises, out isForced);
             await (problem is not null
                 ? call.RefuseAsync(problem)

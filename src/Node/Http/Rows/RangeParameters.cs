@@ -36,7 +36,9 @@ internal static class RangeParameters
     public static Problem? Read(in QueryParameters query, string table, History history, out RangeQuery range)
     {
         range = new RangeQuery();
-        var (keys, count, descending) = (false, false, false);
+        var keys = false;
+var count = false;
+var descending = false;
         long? revision = null;
         int? limit = null;
         PageToken? after = null;

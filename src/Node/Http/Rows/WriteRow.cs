@@ -20,9 +20,17 @@ internal static class WriteRow
         problem ??= Routes.ReadKey(call, out key)
             ?? call.Query.TakeSwitch("import", out isImport)
             ?? ReadLease(call, out lease);
-        return problem is not null ? call.RefuseAsync(problem)
-            : TableNames.HasObjects(table) ? PutJsonAsync(call, table, key, lease, isImport)
-            : PutValueAsync(call, table, key, lease, isImport);
+        if (problem is not null)
+{
+return call.RefuseAsync(problem);
+}
+
+if (TableNames.HasObjects(table))
+{
+return PutJsonAsync(call, table, key, lease, isImport);
+}
+
+return PutValueAsync(call, table, key, lease, isImport);
     }
 
     /// <summary>Inserts a row under a generated key: the body is its value.</summary>
@@ -34,9 +42,17 @@ internal static class WriteRow
             ?? (call.Options.Condition is { } header
                 ? Problem.Malformed(header, $"{header} is about a row that may be there; this one is new")
                 : null);
-        return problem is not null ? call.RefuseAsync(problem)
-            : TableNames.HasObjects(table) ? PostJsonAsync(call, table, lease)
-            : PostValueAsync(call, table, lease);
+        if (problem is not null)
+{
+return call.RefuseAsync(problem);
+}
+
+if (TableNames.HasObjects(table))
+{
+return PostJsonAsync(call, table, lease);
+}
+
+return PostValueAsync(call, table, lease);
     }
 
     /// <summary>Merges the body into a row.</summary>
@@ -164,7 +180,8 @@ internal static class WriteRow
     private static Problem? TakeLease(Call call, out LeaseChoice lease)
     {
         lease = default;
-        var (ttl, id) = (call.Query.Take("ttl"), call.Query.Take("lease"));
+        var ttl = call.Query.Take("ttl");
+var id = call.Query.Take("lease");
         if (ttl is not null && id is not null)
         {
             return Problem.Malformed("lease", "ttl and lease are both specified: use either a new lease or an existing one");

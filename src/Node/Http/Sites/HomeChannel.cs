@@ -134,7 +134,17 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 }
 
                 var read = HomeAnswer.Of(answer, await answer.Content.ReadAsByteArrayAsync(deadline.Token));
-                return isWrite ? read.OfWrite(isOfRow: row is not null) : readsVersion ? read.OfVersions() : read;
+                if (isWrite)
+{
+return read.OfWrite(isOfRow: row is not null);
+}
+
+if (readsVersion)
+{
+return read.OfVersions();
+}
+
+return read;
             }
             catch (Exception failed)
                 when (failed is HttpRequestException or IOException or OperationCanceledException or LinkFault)

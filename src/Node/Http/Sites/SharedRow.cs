@@ -7,9 +7,20 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SharedRow
 {
     /// <summary>Serves a request that is about the versions of a row.</summary>
-    public static ValueTask AnswerAsync(Call call, Table table) => !call.IsWrite ? GetAsync(call, table)
-        : call.Options.Copies?.Resolve is { } context ? ResolveAsync(call, table, context)
-        : call.RefuseAsync(Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve"));
+    public static ValueTask AnswerAsync(Call call, Table table) 
+{
+if (!call.IsWrite)
+{
+return GetAsync(call, table);
+}
+
+if (call.Options.Copies?.Resolve is { } context)
+{
+return ResolveAsync(call, table, context);
+}
+
+return call.RefuseAsync(Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve"));
+}
 
     private static async ValueTask ResolveAsync(Call call, Table table, string context)
     {

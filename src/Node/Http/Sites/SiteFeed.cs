@@ -17,8 +17,12 @@ internal static class SiteFeed
     /// <summary>Serves the request.</summary>
     public static ValueTask AnswerAsync(Call call)
     {
-        var (copy, after, id, lineage) = (call.Query.Take("copy"), call.Query.Take("after") ?? "", call.Query.Take("id"), call.Query.Take("lineage"));
-        var (from, at) = (Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue), Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue));
+        var copy = call.Query.Take("copy");
+var after = call.Query.Take("after") ?? "";
+var id = call.Query.Take("id");
+var lineage = call.Query.Take("lineage");
+        var from = Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue);
+var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
         var unclear = call.Query.TakeSwitch("digest", out var isDigest);
         var problem = SitePath.Read(call, out var name) ?? unclear
             ?? call.Query.RefuseRest("copy", "after", "from", "at", "id", "lineage", "digest")
@@ -29,9 +33,17 @@ internal static class SiteFeed
             ?? Require(copy is null || TableNames.IsValid(copy), "copy", $"the name of a shared table: {TableNames.Form}")
             ?? Require(after.Length < 2048 && Base64.IsValid(after), "after", "the position at which the page before ended, in base64");
         var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(lineage), AcceptedBy(call));
-        return problem is not null ? call.RefuseAsync(problem)
-            : copy is null ? feed.FollowAsync(from!.Value)
-            : feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
+        if (problem is not null)
+{
+return call.RefuseAsync(problem);
+}
+
+if (copy is null)
+{
+return feed.FollowAsync(from!.Value);
+}
+
+return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
     }
 
     /// <summary>

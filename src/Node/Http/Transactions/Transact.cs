@@ -77,7 +77,8 @@ internal static class Transact
     /// </summary>
     private static async ValueTask ShowLaterAsync(Call call, Result.Transacted result)
     {
-        var (budgets, held) = (call.Api.Budgets, BytesOf(result));
+        var budgets = call.Api.Budgets;
+var held = BytesOf(result);
         using (var waiting = budgets.WaitingRows.Open())
         {
             waiting.Resize(held);

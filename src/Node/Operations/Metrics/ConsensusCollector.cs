@@ -15,7 +15,8 @@ internal sealed class ConsensusCollector(NodeOptions options, History history, I
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
     {
-        var (status, figures) = (consensus.Status, consensus.Figures);
+        var status = consensus.Status;
+var figures = consensus.Figures;
         sheet.Set(Series.BuildInfo, 1, Product.Version, RuntimeInformation.FrameworkDescription);
         sheet.Set(
             Series.NodeInfo, 1, options.Node, options.Cluster,

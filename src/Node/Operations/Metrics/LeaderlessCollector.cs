@@ -15,7 +15,8 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus c
         sheet.Set(Series.LeaderlessIncomplete, node?.Incomplete ?? 0);
         sheet.Set(Series.LeaderlessTombstones, node?.Sweep.Kept ?? 0);
         sheet.Set(Series.LeaderlessLostFiles, node?.LostFiles.Length ?? 0);
-        var (waiting, compared) = (node?.Waiting, node?.Compared.ToDictionary());
+        var waiting = node?.Waiting;
+var compared = node?.Compared.ToDictionary();
         foreach (var peer in consensus.Status.Members.Select(member => member.Member.Id).Where(id => id != self))
         {
             sheet.Set(Series.LeaderlessCompared, compared?.GetValueOrDefault(peer).TotalSeconds ?? 0, peer);

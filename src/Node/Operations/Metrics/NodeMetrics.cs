@@ -103,8 +103,9 @@ internal sealed class NodeMetrics
 
     private ConsensusMeasures MeasuresOf(Sheet sheet)
     {
-        var (commits, applies, snapshots) = (
-            sheet.Histogram(Series.CommitDuration), sheet.Histogram(Series.ApplyDuration), sheet.Histogram(Series.SnapshotDuration));
+        var commits = sheet.Histogram(Series.CommitDuration);
+var applies = sheet.Histogram(Series.ApplyDuration);
+var snapshots = sheet.Histogram(Series.SnapshotDuration);
         return new ConsensusMeasures
         {
             CommitTook = took => commits.Observe(took.TotalSeconds),

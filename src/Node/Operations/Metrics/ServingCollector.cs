@@ -39,7 +39,8 @@ internal sealed class ServingCollector(
     private void TellFeeds(Sheet sheet)
     {
         var applied = feeds.Store.Applied.Revision;
-        var (states, furthest) = (new int[3], applied + 1);
+        var states = new int[3];
+var furthest = applied + 1;
         foreach (var feed in feeds.Feeds)
         {
             states[(int)feed.Where]++;

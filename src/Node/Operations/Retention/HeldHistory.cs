@@ -32,7 +32,8 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
             return new HeldHistory(floor, []);
         }
 
-        var (lowest, holders) = (floor, new List<string>());
+        var lowest = floor;
+var holders = new List<string>();
         if (siteBacklog is { } backlog && SiteBacklog.OldestNeeded(rows) is { } unconfirmed)
         {
             lowest = Keep(unconfirmed, backlog);

@@ -88,7 +88,11 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         DiskBudget? budget = null)
     {
         _budget = budget ?? new DiskBudget();
-        (_policy, _consensus, _store, _time, _logger) = (policy, consensus, store, time, logger);
+        _policy = policy;
+_consensus = consensus;
+_store = store;
+_time = time;
+_logger = logger;
         _fail = fail ?? consensus.Fail;
         _holders = holders;
         _room = room;
@@ -166,7 +170,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         long floor, revision;
         using (var view = _store.Read())
         {
-            (floor, revision) = (view.OldestRevision, view.Position.Revision);
+            floor = view.OldestRevision;
+revision = view.Position.Revision;
         }
 
         _isSettling &= !_store.IsSettled;

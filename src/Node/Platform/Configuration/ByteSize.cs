@@ -13,7 +13,8 @@ public static class ByteSize
     public static string Show(long bytes)
     {
         string[] units = ["B", "KiB", "MiB", "GiB", "TiB"];
-        var (size, unit) = ((double)bytes, 0);
+        var size = (double)bytes;
+var unit = 0;
         for (; size >= 1024 && unit < units.Length - 1; unit++)
         {
             size /= 1024;

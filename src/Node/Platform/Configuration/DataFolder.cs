@@ -21,7 +21,12 @@ public sealed class DataFolder : IDisposable
 
     private NodeIdentity? _identity;
 
-    private DataFolder(string path, FileStream held, NodeIdentity? identity) => (Path, _lock, _identity) = (path, held, identity);
+    private DataFolder(string path, FileStream held, NodeIdentity? identity) 
+{
+Path = path;
+_lock = held;
+_identity = identity;
+}
 
     /// <summary>The folder, as a full path.</summary>
     public string Path { get; }

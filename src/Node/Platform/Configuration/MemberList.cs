@@ -44,7 +44,9 @@ internal static class MemberList
             return null;
         }
 
-        var (id, url, peer) = (item[..assigned], item[(assigned + 1)..slash], item[(slash + 1)..]);
+        var id = item[..assigned];
+var url = item[(assigned + 1)..slash];
+var peer = item[(slash + 1)..];
         var wrong = NodeName.IsValid(id) ? null : $"'{id}' is not a valid name: {NodeName.Form}";
         Uri? readUrl = null;
         PeerAddress? readPeer = null;

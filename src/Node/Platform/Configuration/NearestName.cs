@@ -31,7 +31,8 @@ internal static class NearestName
             // input.
             if (Math.Abs(written.Length - name.Length) < fewest && Edits(written, name) is var edits && edits < fewest)
             {
-                (nearest, fewest) = (name, edits);
+                nearest = name;
+fewest = edits;
             }
         }
 

@@ -66,7 +66,8 @@ public sealed partial class OptionReader
             Fault("tls-name", $"'{name}' is not a DNS name, such as nodes.raft.example.com");
         }
 
-        var (clients, isRequired) = (Is("tls-client-ca") ? ExistingFile("tls-client-ca") : null, Switch("tls-client-required"));
+        var clients = Is("tls-client-ca") ? ExistingFile("tls-client-ca") : null;
+var isRequired = Switch("tls-client-required");
         if (clients is null && isRequired)
         {
             Fault("tls-client-required", "requires --tls-client-ca: the CAs that sign clients' certificates");

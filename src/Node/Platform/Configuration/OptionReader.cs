@@ -34,8 +34,11 @@ public sealed partial class OptionReader
 
     private readonly IDictionary _environment;
 
-    private OptionReader(IReadOnlyList<string> arguments, IDictionary environment) =>
-        (_environment, _stated) = (environment, OptionSources.Read(arguments, environment, _faults, _warnings));
+    private OptionReader(IReadOnlyList<string> arguments, IDictionary environment) 
+{
+_environment = environment;
+_stated = OptionSources.Read(arguments, environment, _faults, _warnings);
+}
 
     /// <summary>Reads the options: the command line wins over the environment, and that over the file.</summary>
     /// <param name="arguments">The command line.</param>

@@ -19,7 +19,11 @@ internal sealed class OptionSources
     private readonly List<string> _faults;
     private readonly List<string> _warnings;
 
-    private OptionSources(List<string> faults, List<string> warnings) => (_faults, _warnings) = (faults, warnings);
+    private OptionSources(List<string> faults, List<string> warnings) 
+{
+_faults = faults;
+_warnings = warnings;
+}
 
     public bool Help { get; private set; }
 

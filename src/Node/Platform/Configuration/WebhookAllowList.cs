@@ -88,7 +88,8 @@ public sealed class WebhookAllowList
     /// <returns>Why the node must not connect to it; null when it may.</returns>
     public string? Refuse(Uri url, IPAddress address)
     {
-        var (host, reached) = (HostOf(url), SpecialNetworks.Unwrap(address));
+        var host = HostOf(url);
+var reached = SpecialNetworks.Unwrap(address);
         var special = SpecialNetworks.Of(reached);
         var fitting = Array.FindAll(_rules, rule => rule.HasPort(url.Port));
         var named = Array.FindAll(fitting, rule => rule.HasName(host));
@@ -136,7 +137,8 @@ public sealed class WebhookAllowList
         var isPlain = entry.StartsWith("http://", StringComparison.OrdinalIgnoreCase);
         var hasScheme = isPlain || entry.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
         var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
-        var (colon, port) = (host.LastIndexOf(':'), 0);
+        var colon = host.LastIndexOf(':');
+var port = 0;
         if (colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon))
         {
             var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);

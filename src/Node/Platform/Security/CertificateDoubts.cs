@@ -32,7 +32,8 @@ internal static class CertificateDoubts
     /// <param name="self">The node's id and addresses; null while they are not known.</param>
     public static List<(Reason Reason, string Text)> Of(CertificateSet set, Member? self)
     {
-        var (own, found) = (set.Own, new List<(Reason, string)>());
+        var own = set.Own;
+var found = new List<(Reason, string)>();
         if (!set.Unreadable.IsEmpty)
         {
             found.Add((Reason.Unreadable, string.Join("; ", set.Unreadable)));

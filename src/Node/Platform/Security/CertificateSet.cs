@@ -29,7 +29,8 @@ internal sealed record CertificateSet(
     /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
     public static CertificateSet Read(TlsOptions files, byte[][] contents)
     {
-        var (shown, authorities) = (PemFile.Read(contents[0]), PemFile.Read(contents[2]));
+        var shown = PemFile.Read(contents[0]);
+var authorities = PemFile.Read(contents[2]);
         var chain = Certificates(files.Certificate, shown);
         var own = NodeKey.Join(files, chain, contents[1]);
         if (files.Name is { } name && !own.MatchesHostname(name, allowCommonName: false))
@@ -60,12 +61,25 @@ internal sealed record CertificateSet(
     /// <param name="shown">The certificate that the peer presented; null for none.</param>
     /// <param name="sent">The chain that the peer sent with it.</param>
     /// <returns>Why it is not trusted; null if it is.</returns>
-    public string? Distrust(X509Certificate? shown, X509Chain? sent) =>
-        shown is not X509Certificate2 certificate ? "it shows no certificate"
-        : StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status
-            ? $"its certificate, {certificate.Subject}, is not to be trusted: " + string.Join("; ", status.Select(one => one.StatusInformation.Trim()))
-        : Name is null || certificate.MatchesHostname(Name, allowCommonName: false) ? null
-        : $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
+    public string? Distrust(X509Certificate? shown, X509Chain? sent) 
+{
+if (shown is not X509Certificate2 certificate)
+{
+return "it shows no certificate";
+}
+
+if (StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status)
+{
+return $"its certificate, {certificate.Subject}, is not to be trusted: " + string.Join("; ", status.Select(one => one.StatusInformation.Trim()));
+}
+
+if (Name is null || certificate.MatchesHostname(Name, allowCommonName: false))
+{
+return null;
+}
+
+return $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
+}
 
     /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
     /// <param name="certificate">The certificate.</param>

@@ -21,7 +21,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
 
     private NodeCertificates(TlsOptions options, TimeProvider time, ILogger log)
     {
-        (_clear, _log) = (options.IsOptional ? new ClearCallers(time, log) : null, log);
+        _clear = options.IsOptional ? new ClearCallers(time, log) : null;
+_log = log;
         Clients = options.ClientAuthorities is { } clients ? new ClientAuthorities(clients, options.IsClientRequired, time, log) : null;
         _files = new WatchedFiles<CertificateSet>(
             [options.Certificate, options.Key, options.Authorities], contents => CertificateSet.Read(options, contents), time, log, Worse);

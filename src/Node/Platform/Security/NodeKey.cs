@@ -36,16 +36,36 @@ internal static class NodeKey
         throw new InvalidDataException($"{files.Key} {Fault(files, certificates, key)}");
     }
 
-    private static string Fault(TlsOptions files, X509Certificate2Collection certificates, string key) =>
-        string.IsNullOrWhiteSpace(key) ? "is empty: a private key is expected (PEM)"
-        : key.Contains("ENCRYPTED", StringComparison.Ordinal)
-            ? $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without"
-        : key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal) ? "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on"
-        : !key.Contains("PRIVATE KEY-----", StringComparison.Ordinal)
-            ? "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"
-                + (key.Contains("CERTIFICATE-----", StringComparison.Ordinal) ? "; it has a certificate, which --tls-cert takes" : "")
-        : IsKey(key) ? $"holds another certificate's key, and not that of {string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}"
-        : "holds a private key that is damaged";
+    private static string Fault(TlsOptions files, X509Certificate2Collection certificates, string key) 
+{
+if (string.IsNullOrWhiteSpace(key))
+{
+return "is empty: a private key is expected (PEM)";
+}
+
+if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
+{
+return $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without";
+}
+
+if (key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal))
+{
+return "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on";
+}
+
+if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
+{
+return "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"
+                + (key.Contains("CERTIFICATE-----", StringComparison.Ordinal) ? "; it has a certificate, which --tls-cert takes" : "");
+}
+
+if (IsKey(key))
+{
+return $"holds another certificate's key, and not that of {string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}";
+}
+
+return "holds a private key that is damaged";
+}
 
     private static bool IsKey(string pem)
     {

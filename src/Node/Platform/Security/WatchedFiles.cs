@@ -40,7 +40,11 @@ internal sealed partial class WatchedFiles<T>
     /// <exception cref="UnauthorizedAccessException">A file may not be read.</exception>
     public WatchedFiles(string[] files, Func<byte[][], T> read, TimeProvider time, ILogger log, Func<T, T, string?>? refuse = null)
     {
-        (_files, _read, _time, _log, _refuse) = (files, read, time, log, refuse);
+        _files = files;
+_read = read;
+_time = time;
+_log = log;
+_refuse = refuse;
         _contents = Contents();
         _current = read(_contents);
         _lookedAt = time.GetTimestamp();
@@ -100,7 +104,9 @@ internal sealed partial class WatchedFiles<T>
                 return;
             }
 
-            (_current, _contents, _lastReason) = (next, contents, null);
+            _current = next;
+_contents = contents;
+_lastReason = null;
             _isInFallback = false;
             LogRead(_log, string.Join(", ", _files));
         }

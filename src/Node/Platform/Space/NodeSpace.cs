@@ -50,7 +50,13 @@ public sealed partial class NodeSpace : IAsyncDisposable
     /// <param name="logger">Gets a message when the disk becomes low, and when it recovers.</param>
     public NodeSpace(string node, string folder, Func<string> rows, long? reserve, IVolume volume, TimeProvider time, ILogger logger)
     {
-        (Node, Folder, _rows, _stated, _volume, _time, _logger) = (node, folder, rows, reserve, volume, time, logger);
+        Node = node;
+Folder = folder;
+_rows = rows;
+_stated = reserve;
+_volume = volume;
+_time = time;
+_logger = logger;
         _room = new Room(0, 0, 0, 0, IsLow: false);
         LookAlone();
         _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);

@@ -42,13 +42,16 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
                 _lost = lost;
                 if (_toldAt is not { } at || time.GetElapsedTime(at) >= Pause)
                 {
-                    (_told, _toldAt, _isTold) = (lost, time.GetTimestamp(), true);
+                    _told = lost;
+_toldAt = time.GetTimestamp();
+_isTold = true;
                     LogLost(log, endpoint, lost, arrived ? "more of them are made than can be sent" : _reasons.Last ?? "the collector rejected them");
                 }
             }
             else if (arrived && _isTold)
             {
-                (_told, _isTold) = (lost, false);
+                _told = lost;
+_isTold = false;
                 LogAgain(log, endpoint, lost);
             }
         }

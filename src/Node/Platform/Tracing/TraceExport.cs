@@ -22,7 +22,11 @@ internal sealed class TraceExport : IDisposable
     private readonly TracerProvider _provider;
     private readonly ExportWatch _watch;
 
-    private TraceExport(TracerProvider provider, ExportWatch watch) => (_provider, _watch) = (provider, watch);
+    private TraceExport(TracerProvider provider, ExportWatch watch) 
+{
+_provider = provider;
+_watch = watch;
+}
 
     /// <summary>Starts the export.</summary>
     /// <param name="options">The node's options, with <see cref="NodeOptions.Otlp"/>.</param>

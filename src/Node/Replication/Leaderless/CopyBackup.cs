@@ -29,7 +29,10 @@ internal sealed class CopyBackup : ICopyRows
 
     private CopyBackup(CopyParts parts, RowPages pages, CopyServer server, Table[] tables, bool isLocal)
     {
-        (_parts, _pages, _tables, _isLocal) = (parts, pages, tables, isLocal);
+        _parts = parts;
+_pages = pages;
+_tables = tables;
+_isLocal = isLocal;
         _server = server;
         var pings = Array.ConvertAll(tables, table => CopyRequest.About(CopyQuestion.Ping, table.Created));
         _pings =

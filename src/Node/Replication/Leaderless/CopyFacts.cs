@@ -89,7 +89,10 @@ internal sealed record CopyFacts(CopyHolders Holders, long Generation = 0, long 
     public static CopyFacts Read(ReadOnlySpan<byte> bytes, string self)
     {
         var reader = new FrameReader(bytes);
-        var (generation, least, floor, configuration) = (reader.Int64(), reader.Int64(), reader.Int64(), reader.Int64());
+        var generation = reader.Int64();
+var least = reader.Int64();
+var floor = reader.Int64();
+var configuration = reader.Int64();
         var voters = ReadNames(ref reader);
         var holders = new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
         return new CopyFacts(holders, generation, least, floor)

@@ -104,7 +104,8 @@ internal static class CopyFrames
 
         for (var at = 0; at < answers.Length; at++)
         {
-            var (reply, completeness) = ((CopyReply)reader.Byte(), (Completeness)reader.Byte());
+            var reply = (CopyReply)reader.Byte();
+var completeness = (Completeness)reader.Byte();
             answers[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray()) { Completeness = completeness };
         }
 

@@ -56,7 +56,8 @@ internal sealed class CopyPeers(
     public int[] Order(HolderSet all, PeerChannel channel)
     {
         var order = new int[all.Nodes.Length - (all.Own < 0 ? 0 : 1)];
-        var (first, last) = (0, order.Length);
+        var first = 0;
+var last = order.Length;
         for (var step = 1; step <= order.Length; step++)
         {
             var at = (all.Own + step) % all.Nodes.Length;

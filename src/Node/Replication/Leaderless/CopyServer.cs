@@ -74,10 +74,14 @@ internal sealed class CopyServer(
     private async ValueTask<CopyAnswer[]> AnswerAsync(CopyRequest[] requests, long[] givenUp)
     {
         await parts.Gossip.KeepAsync().ConfigureAwait(false);
-        var (answers, writes, intakes, told) = (new CopyAnswer[requests.Length], new List<CopyWrite>(), new List<(int, Intake)>(), 0L);
+        var answers = new CopyAnswer[requests.Length];
+var writes = new List<CopyWrite>();
+var intakes = new List<(int, Intake)>();
+var told = 0L;
         for (var at = 0; at < requests.Length; at++)
         {
-            var (request, table) = (requests[at], CopyKey.TableOf(requests[at].Place));
+            var request = requests[at];
+var table = CopyKey.TableOf(requests[at].Place);
             if (request.Question is CopyQuestion.Layout or CopyQuestion.Disk)
             {
 #if CHAOS

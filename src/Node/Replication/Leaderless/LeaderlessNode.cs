@@ -36,7 +36,8 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
     /// <param name="logger">Where it logs.</param>
     public LeaderlessNode(LeaderlessOptions options, ICopyHolders holders, IStateMachine store, TimeProvider time, ILogger logger)
     {
-        (_holders, _store) = (holders, store);
+        _holders = holders;
+_store = store;
         Tables = new TableRouter(store);
         _own = new OwnCopy(options, holders, Tables, time, logger);
         var gossip = new Gossip(options, holders, Tables, _own);
@@ -50,7 +51,8 @@ internal sealed class LeaderlessNode : ICopyDuties, IAsyncDisposable
         var delivery = new Delivery(_parts);
         _jobs = new PartitionJobs(_parts);
         _server = new CopyServer(_parts, _entropy, transition, delivery, _jobs, () => _keeper!.Wake());
-        var (disks, placed) = (new DiskSurvey(_parts, _server), new PlacedSurvey(_parts, _server));
+        var disks = new DiskSurvey(_parts, _server);
+var placed = new PlacedSurvey(_parts, _server);
         _leaving = new LeavingGate(_parts, _server, disks, () => _keeper!.Wake());
         var quorums = new Quorums(_parts, _handOff);
         Placement = new Placement(_parts, disks, placed, quorums);

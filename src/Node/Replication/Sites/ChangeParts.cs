@@ -63,7 +63,9 @@ internal sealed class ChangeParts(long mostBytes)
         if (_open.WrittenCount > 0)
         {
             _full.Enqueue((_open.WrittenMemory, _weight));
-            (_open, _bytes, _weight) = (new ArrayBufferWriter<byte>(), 0, 0);
+            _open = new ArrayBufferWriter<byte>();
+_bytes = 0;
+_weight = 0;
         }
     }
 

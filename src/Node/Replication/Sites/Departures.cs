@@ -24,8 +24,8 @@ internal sealed class Departures(LocalSite local)
         }
 
         await FollowLeftAsync(own, site, head, stop);
-        var (told, copied) =
-            (head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal), site.Copied);
+        var told = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
+var copied = site.Copied;
         foreach (var copy in site.Copied.Where(copy => !told.Contains(copy.Table)))
         {
             var isOpen = false;

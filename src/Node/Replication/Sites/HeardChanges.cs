@@ -104,7 +104,8 @@ internal static class HeardChanges
     /// </summary>
     public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord theirs)
     {
-        var (revision, stamp) = (rows.Position.Revision, theirs.Versions.Newest!.Stamp);
+        var revision = rows.Position.Revision;
+var stamp = theirs.Versions.Newest!.Stamp;
         if (kind != SiteChangeKind.Row)
         {
             // An earlier change of the same page may bring the version that is replaced.

@@ -58,7 +58,8 @@ internal sealed class HeardLineages(LocalSite local)
     public async ValueTask<LinkedTable> NoteAsync(
         LinkedTable table, bool isFollowed, string own, CancellationToken stop)
     {
-        var (name, told) = (table.Here.Name, table.Told);
+        var name = table.Here.Name;
+var told = table.Told;
         if (_noted.GetValueOrDefault(name) == (table.Here.Revision, told))
         {
             return table;
@@ -77,7 +78,8 @@ internal sealed class HeardLineages(LocalSite local)
             throw new LinkFault(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
 
-        var (mine, both) = (table.Here.Definition, here.With(there));
+        var mine = table.Here.Definition;
+var both = here.With(there);
         if (mine.Sites[0] == own && here.SeesReturnIn(both))
         {
             // A site that was away may have mistaken the old departure for a new one. A new edition restates the list

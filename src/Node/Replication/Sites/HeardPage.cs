@@ -44,7 +44,8 @@ internal sealed class HeardPage(LocalSite local, OwnSite own, List<LinkedTable> 
     /// <returns>The leases that must be renewed before the changes are applied.</returns>
     private HashSet<long> Add(ReadOnlyMemory<byte> changes)
     {
-        var (now, kept) = (local.Now, new HashSet<long>());
+        var now = local.Now;
+var kept = new HashSet<long>();
         using var rows = local.Store.Read();
         foreach (var change in HeardChanges.ListOf(changes))
         {

@@ -42,7 +42,8 @@ internal sealed class HeardTables(LocalSite local)
             _lineages.Forget();
         }
 
-        var (tables, problem) = (new List<LinkedTable>(), (LinkFault?)null);
+        var tables = new List<LinkedTable>();
+var problem = (LinkFault?)null;
         var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
         foreach (var told in head.Tables)
         {
@@ -161,7 +162,8 @@ internal sealed class HeardTables(LocalSite local)
     private TableDefinition? Decide(
         string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head, bool joins)
     {
-        var (own, teller) = (site.Name, head.Site.Name);
+        var own = site.Name;
+var teller = head.Site.Name;
         if (known is not { Definition: var mine })
         {
             // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
@@ -181,7 +183,8 @@ internal sealed class HeardTables(LocalSite local)
             throw new LinkFault(LinkReason.Definition, ShareAdvice.OfUnshared(table, theirs, teller));
         }
 
-        var (order, isSame) = (theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition), SitesDefinition.IsSameShape(mine, theirs));
+        var order = theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition);
+var isSame = SitesDefinition.IsSameShape(mine, theirs);
         var isContested = mine.Sites[0] != theirs.Sites[0]
             && (joins || (order > 0 ? mine.Sites[0] == own : theirs.Sites[0] == teller));
         var (older, newer) = order > 0 ? (mine, theirs) : (theirs, mine);

@@ -75,7 +75,8 @@ internal sealed class HomeKeeper(LocalSite local, Func<string, PageHead?> settle
     private (string Own, List<TableDefinition> Theirs)? Hear(Table table)
     {
         using var rows = local.Store.Read();
-        var (own, theirs) = (OwnSite.Read(rows)?.Name, new List<TableDefinition>());
+        var own = OwnSite.Read(rows)?.Name;
+var theirs = new List<TableDefinition>();
         foreach (var site in table.Definition.Sites.Where(site => site != own))
         {
             if (settled(site)?.Tables.FirstOrDefault(told => told.Name == table.Name) is not { } told

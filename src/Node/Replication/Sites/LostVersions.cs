@@ -48,7 +48,8 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
     {
         var isDue = _looked is not { } last || time.GetElapsedTime(last) >= _period;
         _lowLooks = IsDiskLow() ? _lowLooks + 1 : 0;
-        var (upTo, isWhole) = (_lowLooks >= LooksWhileLow ? OldestRevision() : 0, true);
+        var upTo = _lowLooks >= LooksWhileLow ? OldestRevision() : 0;
+var isWhole = true;
         foreach (var (table, count) in store.Conflicts.Lost)
         {
             if (isDue || count > Most || upTo > _forgottenUpTo)
@@ -86,7 +87,8 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
 
     private static IEnumerable<List<byte[]>> InParts(List<(byte[] Key, int Length)> versions)
     {
-        var (part, bytes) = (new List<byte[]>(), 0L);
+        var part = new List<byte[]>();
+var bytes = 0L;
         foreach (var (key, length) in versions)
         {
             part.Add(key);
@@ -94,7 +96,8 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
             if (part.Count == AtOnce || bytes >= BytesAtOnce)
             {
                 yield return part;
-                (part, bytes) = ([], 0);
+                part = [];
+bytes = 0;
             }
         }
 
@@ -108,7 +111,8 @@ internal sealed class LostVersions(IProposer consensus, IStateMachine store, Tim
     {
         using var rows = store.Read();
         var oldest = rows.Position.Time - (Longest.Ticks / TimeSpan.TicksPerMicrosecond);
-        var (gone, kept) = (new List<(byte[], int)>(), new List<(long Noted, byte[] Key, int Length)>());
+        var gone = new List<(byte[], int)>();
+var kept = new List<(long Noted, byte[] Key, int Length)>();
         foreach (var row in rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision))
         {
             if (NotedIn(row.Value) is not { } noted)

@@ -29,7 +29,8 @@ internal sealed class PageBody(int mostBytes, TimeProvider time) : IDisposable
     public async Task<SitePage> BeginAsync(
         HttpResponseMessage answer, byte format, TimeSpan silence, CancellationToken stop)
     {
-        (_answer, _silence) = (answer, silence);
+        _answer = answer;
+_silence = silence;
         _bytes = new((int)Math.Min(answer.Content.Headers.ContentLength ?? mostBytes, 4 << 20) + 1);
         _body = await answer.Content.ReadAsStreamAsync(stop);
         await FillAsync(mostBytes, stop);

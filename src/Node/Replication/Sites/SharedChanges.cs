@@ -51,7 +51,8 @@ internal sealed class SharedChanges
     /// <param name="clock">The cluster's clock.</param>
     public SharedChanges(IRowReader rows, Definitions definitions, OwnSite own, SiteRow site, ulong asker, TimeProvider clock)
     {
-        (_rows, _asker) = (rows, asker);
+        _rows = rows;
+_asker = asker;
         var shared = Tables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
         _tables = shared[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
         // A position in the site's history from before a restore confirms nothing about the restored history.
@@ -125,7 +126,8 @@ internal sealed class SharedChanges
                 _head with { Next = from > _head.Revision ? from : 0, Before = first, Last = first }, default);
         }
 
-        var (next, last) = (from, first);
+        var next = from;
+var last = first;
         using var walk = _rows.Changes(new ChangePlace(from));
         walk.ShowsRanges = true;
         while (_count < MostChanges && next - from < MostLooked && _changes.WrittenCount < MostBytes
@@ -133,7 +135,8 @@ internal sealed class SharedChanges
         {
             Invariant.Holds(walk.Revision >= next, "a page has its transactions once, and in the order of the log");
             _cut = TellTransaction(walk, default);
-            (next, last) = (walk.Revision + 1, new HistoryMark(walk.Revision, walk.Time));
+            next = walk.Revision + 1;
+last = new HistoryMark(walk.Revision, walk.Time);
         }
 
         return PageOf(_head with { Next = next, Moved = _moved, Before = first, Last = last });
@@ -184,7 +187,8 @@ internal sealed class SharedChanges
             return new SitePage(_head, default);
         }
 
-        var (head, looked) = (_head with { Next = revision + 1, Last = HistoryMark.Of(_rows, revision) }, 0);
+        var head = _head with { Next = revision + 1, Last = HistoryMark.Of(_rows, revision) };
+var looked = 0;
         if (after.Length == 0 && SharedRows.Forgotten(_rows, name, revision) is { Origins.IsEmpty: false } forgotten)
         {
             head = head with { Forgotten = new SharedRecord(default, RowVersions.Of(forgotten, [])).ToArray() };

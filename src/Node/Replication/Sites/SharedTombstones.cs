@@ -42,7 +42,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     private List<(Table Table, (long Revision, long Time) Horizon)> FindHorizons()
     {
         using var rows = local.Store.Read();
-        var (own, found) = (OwnSite.Read(rows)?.Name, new List<(Table, (long, long))>());
+        var own = OwnSite.Read(rows)?.Name;
+var found = new List<(Table, (long, long))>();
         foreach (var table in SharedChanges.Tables(rows, local.Definitions).Where(static table => table.Definition.Conflicts != ConflictRule.Merge))
         {
             var heads = table.Definition.Sites.Where(site => site != own).Select(settled).ToList();

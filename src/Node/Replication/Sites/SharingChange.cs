@@ -66,7 +66,8 @@ internal static class SharingChange
     /// <returns>The validation error; null if it is valid.</returns>
     public static Fault? Decide(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
     {
-        var (own, before) = (OwnSite.Read(rows)?.Name, known?.Definition);
+        var own = OwnSite.Read(rows)?.Name;
+var before = known?.Definition;
         if (after.Sites.IsEmpty)
         {
             if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))

@@ -120,7 +120,9 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
     private async Task<SiteRow> RepairAsync(SiteRow site, Table table, SitePage page, CancellationToken stop)
     {
-        var (parts, lacking, count) = (new ChangeParts(MostBytes), new List<SharedRecord>(), 0);
+        var parts = new ChangeParts(MostBytes);
+var lacking = new List<SharedRecord>();
+var count = 0;
         using (var rows = local.Store.Read())
         {
             // Each site drops lost versions on its own schedule, so they don't count as differences.

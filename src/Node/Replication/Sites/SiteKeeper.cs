@@ -123,7 +123,8 @@ internal sealed class SiteKeeper : IAsyncDisposable
     /// <summary>Reports the status of the other sites.</summary>
     public List<SiteStatus> Survey(IRowReader rows)
     {
-        var (sites, found) = (SiteRow.ReadAll(rows).Others, new List<SiteStatus>());
+        var sites = SiteRow.ReadAll(rows).Others;
+var found = new List<SiteStatus>();
         var tables = sites.IsEmpty ? [] : SharedChanges.Tables(rows, _local.Definitions).ToList();
         foreach (var site in sites)
         {

@@ -55,7 +55,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             try
             {
                 await StepAsync(stop);
-                (_failures, _timeouts) = (0, 0);
+                _failures = 0;
+_timeouts = 0;
             }
             catch (StorageException failed)
             {
@@ -71,7 +72,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                     Report(fault);
                 }
 
-                (_turn, _failures, _isAtRest) = (_turn + 1, Math.Min(_failures + 1, 10), false);
+                _turn = _turn + 1;
+_failures = Math.Min(_failures + 1, 10);
+_isAtRest = false;
                 _timeouts += failed is OperationCanceledException ? 1 : 0;
                 await Task.Delay(_pause * _failures, local.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -249,7 +252,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private async Task<int> FollowAsync(
         OwnSite own, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
     {
-        var (head, heard) = (page.Head, new HeardPage(local, own, followed));
+        var head = page.Head;
+var heard = new HeardPage(local, own, followed);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         await heard.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
@@ -260,7 +264,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         // The changes of a table that is not followed are skipped, so its earlier copy is no longer valid.
         var copied = site.Copied.Select(copy => heard.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
-        var (hasRows, moved) = (heard.Written.Count > 0, _cursor.Moved || head.Moved);
+        var hasRows = heard.Written.Count > 0;
+var moved = _cursor.Moved || head.Moved;
         var isWorthStoring = moved || head.Confirmed - site.Confirmed >= WorthNoting;
         var isDue = isWorthStoring
             && !head.Tables.IsEmpty
@@ -286,7 +291,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private void Advance(PageHead head, List<LinkedTable> followed, string? toCopy)
     {
-        var (now, behind) = (local.Time.GetTimestamp(), head.Revision - head.Next + 1);
+        var now = local.Time.GetTimestamp();
+var behind = head.Revision - head.Next + 1;
         var whole = State.Whole;
         if (State.Fault is null && toCopy is null && (behind == 0 || head.Next > _goal.Revision))
         {

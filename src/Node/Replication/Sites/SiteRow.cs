@@ -114,8 +114,8 @@ internal sealed record SiteRow(
             return (this, [ToPut()]);
         }
 
-        var (site, list) = (this with { IsCopiedApart = true, Stored = Copied },
-            JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables));
+        var site = this with { IsCopiedApart = true, Stored = Copied };
+var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables);
         return (site,
             [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfCopied(Name), list, SystemTables.ContentType)]);
     }

@@ -86,7 +86,8 @@ internal sealed record TableLineage(
     /// <param name="follows">The base origin of this site that the other follows; 0 for none.</param>
     public bool HasLeft(TableLineage other, ulong follows)
     {
-        var (members, hasNotHeard) = (other.Members().ToHashSet(), follows != 0 && follows != Base);
+        var members = other.Members().ToHashSet();
+var hasNotHeard = follows != 0 && follows != Base;
         return Left.Any(
             left => members.Contains(left.Base) && (hasNotHeard || other.Edition < left.Edition + EditionsToReturn));
     }

@@ -21,7 +21,8 @@ internal sealed class TableLists
     /// <param name="head">The complete head.</param>
     public PageHead Shorten(string site, ulong known, PageHead head)
     {
-        var (last, without) = (Of(site), head.Without ?? []);
+        var last = Of(site);
+var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
         var list = hasSameWithout && last!.Tables.SequenceEqual(head.Tables)
             ? last

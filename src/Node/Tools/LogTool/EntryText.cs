@@ -62,7 +62,8 @@ internal static class EntryText
 
         if (transaction.Clearing is { } clearing)
         {
-            var (start, end) = (BytesText.Show(clearing.Range.Start.Span), BytesText.Show(clearing.Range.End.Span));
+            var start = BytesText.Show(clearing.Range.Start.Span);
+var end = BytesText.Show(clearing.Range.End.Span);
             text.Append(CultureInfo.InvariantCulture, $"clear {BytesText.Show(clearing.Table)} [{start}, {end}) with ");
             TransactionText.Append(text, clearing.First);
             return;

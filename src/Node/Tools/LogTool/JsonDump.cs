@@ -15,8 +15,11 @@ internal sealed class JsonDump : IDump, IDisposable
     private readonly Stream _output;
     private readonly Utf8JsonWriter _json;
 
-    public JsonDump(Stream output) => (_output, _json) =
-        (output, new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }));
+    public JsonDump(Stream output) 
+{
+_output = output;
+_json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+}
 
     /// <inheritdoc/>
     public void Show(LogStep step, string? malformed)

@@ -61,7 +61,8 @@ internal static class LogCommand
         using var text = Text(output);
         using var json = new JsonDump(output);
         IDump dump = request.Json ? json : new TextDump(text);
-        var (isSound, shown) = (true, 0);
+        var isSound = true;
+var shown = 0;
         foreach (var step in new LogWalk().Follow(place.Read()))
         {
             var malformed = step.Finding is LogFinding.Written written ? Malformed.What(written.Entry) : null;

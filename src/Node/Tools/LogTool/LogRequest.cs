@@ -47,7 +47,9 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
         fault = null;
         LogVerb? verb = null;
         string? folder = null;
-        var (json, from, to) = (false, 1L, long.MaxValue);
+        var json = false;
+var from = 1L;
+var to = long.MaxValue;
         for (var at = 0; at < words.Length; at++)
         {
             switch (words[at])

@@ -93,7 +93,8 @@ internal sealed class LogWalk
 
     private string? WrongPlace(LogFinding.Written written)
     {
-        var (entry, terms) = (written.Entry, _terms!);
+        var entry = written.Entry;
+var terms = _terms!;
         if (entry.Kind > LogEntryKind.Configuration)
         {
             return $"a record of kind {(byte)entry.Kind}, which this program does not know";
@@ -111,7 +112,8 @@ internal sealed class LogWalk
 
     private Replaced? Take(LogFinding.Written written)
     {
-        var (index, terms) = (written.Entry.Index, _terms!);
+        var index = written.Entry.Index;
+var terms = _terms!;
         var first = Math.Max(index, terms.Floor + 1);
         Replaced? replaced = first <= terms.Last ? new Replaced(first, terms.Last, terms.TermAt(first)!.Value, terms.LastTerm) : null;
         if (index <= terms.Floor)

@@ -19,7 +19,11 @@ internal sealed class Verification
     private long? _voteTerm;
     private bool _voteWantsMending;
 
-    private Verification(string folder, LogWalk walk) => (_folder, _walk) = (folder, walk);
+    private Verification(string folder, LogWalk walk) 
+{
+_folder = folder;
+_walk = walk;
+}
 
     /// <summary>Whether nothing is damaged.</summary>
     public bool IsSound => _damage.Count == 0;
@@ -190,7 +194,8 @@ internal sealed class Verification
         }
 
         var vote = VoteFile.Newest(file, first, second);
-        (_voteTerm, _voteWantsMending) = (vote.Term, first?.Sequence != second?.Sequence);
+        _voteTerm = vote.Term;
+_voteWantsMending = first?.Sequence != second?.Sequence;
         if (_totals.Segments == 0 && IsSound && vote.Sequence > 0)
         {
             Damage(LogFolder.SegmentName(1), 0, $"all segments are missing, and the vote file beside them is in term {vote.Term}", 1);

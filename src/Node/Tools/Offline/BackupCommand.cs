@@ -95,38 +95,46 @@ internal static class BackupCommand
     /// <summary>Runs a command, and turns its failure into an error line and an exit code.</summary>
     public static async Task<int> GuardAsync(TextWriter error, Func<Task<int>> run)
     {
-        var (code, message) = (0, "");
+        var code = 0;
+var message = "";
         try
         {
             return await run().ConfigureAwait(false);
         }
         catch (BackupException damaged)
         {
-            (code, message) = (damaged.ExitCode, damaged.Message);
+            code = damaged.ExitCode;
+message = damaged.Message;
         }
         catch (LogDamageException damaged)
         {
-            (code, message) = (ExitCode.Corrupt, damaged.Message);
+            code = ExitCode.Corrupt;
+message = damaged.Message;
         }
         catch (LogFailedException failed)
         {
-            (code, message) = (failed.ExitCode, failed.Message);
+            code = failed.ExitCode;
+message = failed.Message;
         }
         catch (StorageException failed)
         {
-            (code, message) = (StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+            code = StorageFaults.ExitCodeOf(failed.Fault);
+message = failed.Message;
         }
         catch (DiskException failed)
         {
-            (code, message) = (LogFaults.CodeOf(failed), failed.Message);
+            code = LogFaults.CodeOf(failed);
+message = failed.Message;
         }
         catch (FileNotFoundException missing)
         {
-            (code, message) = (ExitCode.DataFolder, $"{missing.FileName} is not there");
+            code = ExitCode.DataFolder;
+message = $"{missing.FileName} is not there";
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            (code, message) = (ExitCode.Disk, failed.Message);
+            code = ExitCode.Disk;
+message = failed.Message;
         }
 
         error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
@@ -212,7 +220,8 @@ internal static class BackupCommand
     private static string? ReadRestore(Words read, out BackupRestore? restore)
     {
         restore = null;
-        var (http, peer) = (read["--http"] ?? "http://127.0.0.1:8001", read["--peer"] ?? "127.0.0.1:7001");
+        var http = read["--http"] ?? "http://127.0.0.1:8001";
+var peer = read["--peer"] ?? "127.0.0.1:7001";
         long? upTo = null;
         if (read["--to-revision"] is { } text)
         {

@@ -69,7 +69,8 @@ internal static class RecoverCommand
     private static int Run(string[] folders, bool? raises, Words read, TextWriter output, TextWriter error)
     {
         var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { Raises = raises };
-        var (accepts, asJson) = (read.Has(Accept), read.Has("--json"));
+        var accepts = read.Has(Accept);
+var asJson = read.Has("--json");
         if (!asJson)
         {
             RecoveryReport.Write(output, recovery);

@@ -112,7 +112,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 
     private NodeIdentity Change(SurvivingFolder chosen, DateTimeOffset now)
     {
-        var (disk, before) = (LocalDisk.Instance, chosen.Identity!);
+        var disk = LocalDisk.Instance;
+var before = chosen.Identity!;
         var self = chosen.Members?.Find(before.Node)?.Member ?? MemberAt(before.Node, before.Http, before.Peer);
         var identity = before with
         {

@@ -30,7 +30,8 @@ internal static class RestoredCopies
     /// <param name="upTo">The revision at which that stopped; null for the last one.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long? upTo)
     {
-        var (path, earlier) = (Path.Combine(folder, CopiesFile.Name), Path.Combine(folder, CopiesFile.Earlier));
+        var path = Path.Combine(folder, CopiesFile.Name);
+var earlier = Path.Combine(folder, CopiesFile.Earlier);
         var last = chain.LastFor(upTo);
         var header = chain.Headers[last];
         var isWhole = !(header.Revision > upTo);
@@ -39,7 +40,8 @@ internal static class RestoredCopies
             return [];
         }
 
-        var (tables, counts) = (TablesOf(folder), Count(path, header));
+        var tables = TablesOf(folder);
+var counts = Count(path, header);
         // Format 2 does not list its tables, and has no record of an empty one.
         bool Has(Table table) => header.Leaderless.IsDefault
             ? counts.ContainsKey(table.Created) || (isWhole && header.HasCopies)
@@ -85,7 +87,8 @@ internal static class RestoredCopies
     /// <summary>Counts the rows of each table that has any record.</summary>
     private static Dictionary<long, long> Count(string path, BackupHeader header)
     {
-        var (counts, made) = (new Dictionary<long, long>(), header.CreatedAt.ToUnixTimeMilliseconds() * 1000);
+        var counts = new Dictionary<long, long>();
+var made = header.CreatedAt.ToUnixTimeMilliseconds() * 1000;
         foreach (var (place, record) in File.Exists(path) ? CopyDump.Read(path) : [])
         {
             var isLive = CopyRecord.TryRead(record)?.Versions.Any(version => Tombstones.IsLive(version, made)) ?? true;

@@ -87,7 +87,8 @@ internal static class RevisionRaise
         ApplyRest(rows, log);
         if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
         {
-            var (entry, term) = (EntryOf(rows, changes), Math.Max(1, rows.Applied.Term));
+            var entry = EntryOf(rows, changes);
+var term = Math.Max(1, rows.Applied.Term);
             var index = log.Append(term, LogEntryKind.Command, entry);
             _ = await log.SyncAsync(index).ConfigureAwait(false);
             _ = rows.Apply(index, term, entry);
@@ -143,7 +144,8 @@ internal static class RevisionRaise
     /// </summary>
     private static Transaction[] KeyOfKubernetes(IRowReader view)
     {
-        var (key, revision) = ("compact_rev_key"u8.ToArray(), view.Position.Revision);
+        var key = "compact_rev_key"u8.ToArray();
+var revision = view.Position.Revision;
         return view.Get(TableNames.KeyValue, key, revision) is null
             && view.Range(TableNames.KeyValue, KeyRange.Prefix("/registry/"u8.ToArray()), revision).Any()
                 ? [Transaction.Of(new Operation.Put(TableNames.KeyValue, key, "0"u8.ToArray(), ContentType: null))]

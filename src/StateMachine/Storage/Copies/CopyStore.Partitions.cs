@@ -107,7 +107,8 @@ public sealed partial class CopyStore
             return;
         }
 
-        var (first, end) = (CopyKey.Partition(table, 0), CopyKey.Partition(table + 1, 0));
+        var first = CopyKey.Partition(table, 0);
+var end = CopyKey.Partition(table + 1, 0);
         DeleteFiles(CopyKey.Of(first, []), CopyKey.Of(end, []));
         _batch.DeleteRange(_rocks.Families[Rows], CopyKey.Of(first, []), CopyKey.Of(end, []));
         _batch.DeleteRange(_rocks.Families[Meta], CopyKey.NoteOf(first), CopyKey.NoteOf(end));

@@ -68,12 +68,14 @@ public sealed unsafe partial class CopyStore
 
     private (long Bytes, long Rows) Measure(long most, CancellationToken stop)
     {
-        var (bytes, rows) = (0L, 0L);
+        var bytes = 0L;
+var rows = 0L;
         using var walk = new CopyWalk(_folder, _rocks.Handle, _rocks.Families[Rows], [], [], isLong: true);
         for (var stands = walk.Begin(atEnd: false); stands && bytes < most; stands = walk.Move(back: false))
         {
             stop.ThrowIfCancellationRequested();
-            (bytes, rows) = (bytes + walk.Key.Length + KeySuffix + walk.Value.Length, rows + 1);
+            bytes = bytes + walk.Key.Length + KeySuffix + walk.Value.Length;
+rows = rows + 1;
         }
 
         return (bytes, rows);

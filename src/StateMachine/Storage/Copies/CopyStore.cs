@@ -35,7 +35,9 @@ public sealed unsafe partial class CopyStore : IDisposable
 
     private CopyStore(string folder, RocksFolder rocks, SpaceLimit space)
     {
-        (_folder, _rocks, _space) = (folder, rocks, space);
+        _folder = folder;
+_rocks = rocks;
+_space = space;
         space.Opened(rocks);
         _unlogged = RocksApi.rocksdb_writeoptions_create();
         RocksApi.rocksdb_writeoptions_disable_WAL(_unlogged, 1);
@@ -138,7 +140,8 @@ public sealed unsafe partial class CopyStore : IDisposable
     public long LengthOf(
         ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, int most, long mostBytes, bool descending = false)
     {
-        var (rows, bytes) = (0, 0L);
+        var rows = 0;
+var bytes = 0L;
         Enter();
         try
         {
@@ -249,7 +252,8 @@ public sealed unsafe partial class CopyStore : IDisposable
     private static CopyStore OpenFolder(string folder, RowStoreOptions options)
     {
         using var tuning = new DatabaseTuning(options, OpenMode.OrMake);
-        var (space, rows) = (new SpaceLimit(folder), tuning.For(Family.Rows));
+        var space = new SpaceLimit(folder);
+var rows = tuning.For(Family.Rows);
         space.Join(tuning.Store);
         // A scan must skip deleted keys, so have RocksDB rewrite a file that has many of them close together.
         RocksApi.rocksdb_options_add_compact_on_deletion_collector_factory(rows, 2 * DenseRemovals, DenseRemovals);

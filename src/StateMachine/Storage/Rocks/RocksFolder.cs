@@ -121,7 +121,8 @@ internal sealed unsafe class RocksFolder : IDisposable
     /// <summary>Changes an option of all families.</summary>
     public void SetOption(string name, string value)
     {
-        var (nameText, valueText) = (Marshal.StringToCoTaskMemUTF8(name), Marshal.StringToCoTaskMemUTF8(value));
+        var nameText = Marshal.StringToCoTaskMemUTF8(name);
+var valueText = Marshal.StringToCoTaskMemUTF8(value);
         foreach (var family in _families)
         {
             // Ignore errors. On a full disk RocksDB can't write its options file, which is never read, but the option

@@ -85,7 +85,9 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
 
     private byte[] MergeElements(ReadOnlyMemory<byte> current)
     {
-        var (from, to, there) = (ElementsOf(From), ElementsOf(To), ElementsOf(current));
+        var from = ElementsOf(From);
+var to = ElementsOf(To);
+var there = ElementsOf(current);
         var kept = there.Where(element => to.ContainsKey(element.Key) || !from.ContainsKey(element.Key));
         var added = to.Where(element => !from.ContainsKey(element.Key) && !there.ContainsKey(element.Key));
         return Encoding.UTF8.GetBytes($"[{string.Join(',', kept.Concat(added).Select(static one => one.Value))}]");
@@ -94,7 +96,8 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
     private bool TryMergeMembers(ReadOnlyMemory<byte> current, out ReadOnlyMemory<byte> merged)
     {
         merged = default;
-        var (from, to) = (JsonMembers.Read(From) ?? new(), JsonMembers.Read(To) ?? new());
+        var from = JsonMembers.Read(From) ?? new();
+var to = JsonMembers.Read(To) ?? new();
         var members = JsonMembers.Read(current) ?? new();
         foreach (var name in to.Names.Union(from.Names, StringComparer.Ordinal))
         {

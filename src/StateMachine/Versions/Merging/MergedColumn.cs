@@ -168,7 +168,8 @@ internal abstract record MergedColumn
             var merged = Items.Clear().ToBuilder();
             foreach (var item in Items.Keys.Union(its.Keys))
             {
-                var (here, there) = (Items.GetValueOrDefault(item, _none), its.GetValueOrDefault(item, _none));
+                var here = Items.GetValueOrDefault(item, _none);
+var there = its.GetValueOrDefault(item, _none);
                 var kept = Dots.Merge([.. here.Keys], mine, [.. there.Keys], theirs);
                 if (!kept.IsEmpty)
                 {

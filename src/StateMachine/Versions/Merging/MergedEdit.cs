@@ -30,7 +30,9 @@ public sealed class MergedEdit
     /// <param name="forms">The columns of its table; none for a table without a schema.</param>
     public MergedEdit(MergedRow row, in Stamp stamp, IReadOnlyDictionary<string, ColumnForm> forms)
     {
-        (_row, _write, _forms) = (row, stamp, forms);
+        _row = row;
+_write = stamp;
+_forms = forms;
         _seen = row.IsThere ? row.SeenByWrites : row.Seen;
         _stamp = Stamp.At(stamp.Time, WriterOf(stamp.Origin));
         _seen = _seen.With(_stamp);
@@ -89,7 +91,8 @@ public sealed class MergedEdit
         using var row = JsonIdentity.Parse(json);
         foreach (var member in row.RootElement.EnumerateObject())
         {
-            var (name, value) = (member.Name, member.Value);
+            var name = member.Name;
+var value = member.Value;
             var isFirst = _row.Seen.Origins.IsEmpty;
             switch (RuleOf(name).For(value))
             {
@@ -115,7 +118,8 @@ public sealed class MergedEdit
         using var patch = JsonIdentity.Parse(json);
         foreach (var member in patch.RootElement.EnumerateObject())
         {
-            var (name, value) = (member.Name, member.Value);
+            var name = member.Name;
+var value = member.Value;
             if (value.ValueKind == JsonValueKind.Null && _forms.Count == 0)
             {
                 _columns.Remove(name);
@@ -341,7 +345,8 @@ public sealed class MergedEdit
 
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
-        var (items, stated) = (Open(name), new HashSet<string>(StringComparer.Ordinal));
+        var items = Open(name);
+var stated = new HashSet<string>(StringComparer.Ordinal);
         foreach (var (identity, text, says) in ItemIndex.ItemsOf(value))
         {
             stated.Add(identity);

@@ -24,8 +24,14 @@ public sealed class MergedRow
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
     internal MergedRow(
-        Seen seen, ImmutableArray<Stamp> writes, Stamp last, ReadOnlyMemory<byte> head, ImmutableSortedDictionary<string, MergedColumn> columns) =>
-        (Seen, Writes, Last, Head, Columns) = (seen, writes, last, head, columns);
+        Seen seen, ImmutableArray<Stamp> writes, Stamp last, ReadOnlyMemory<byte> head, ImmutableSortedDictionary<string, MergedColumn> columns) 
+{
+Seen = seen;
+Writes = writes;
+Last = last;
+Head = head;
+Columns = columns;
+}
 
     /// <summary>A row without any write.</summary>
     public static MergedRow None { get; } =
@@ -157,8 +163,8 @@ public sealed class MergedRow
     {
         if (IsBranched || other.IsBranched)
         {
-            var (mine, theirs) =
-                (Branches.ToDictionary(static one => one.Stamp), other.Branches.ToDictionary(static one => one.Stamp));
+            var mine = Branches.ToDictionary(static one => one.Stamp);
+var theirs = other.Branches.ToDictionary(static one => one.Stamp);
             var kept = Dots.Merge(Writes, Seen, other.Writes, other.Seen).Select(
                 write => mine.TryGetValue(write, out var one)
                     ? one.Or(theirs.GetValueOrDefault(write, one))
@@ -186,7 +192,8 @@ public sealed class MergedRow
     /// </summary>
     internal bool IsSameBesideSums(MergedRow other) => Columns.Keys.Union(other.Columns.Keys).All(name =>
     {
-        var (mine, theirs) = (Columns.GetValueOrDefault(name), other.Columns.GetValueOrDefault(name));
+        var mine = Columns.GetValueOrDefault(name);
+var theirs = other.Columns.GetValueOrDefault(name);
         return (mine is MergedColumn.Sum && theirs is MergedColumn.Sum)
             || (mine?.Value ?? default).Span.SequenceEqual((theirs?.Value ?? default).Span);
     });

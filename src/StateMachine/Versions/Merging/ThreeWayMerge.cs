@@ -48,8 +48,11 @@ internal sealed class ThreeWayMerge
         ReadOnlyMemory<byte> value,
         ReadOnlyMemory<byte> generated = default)
     {
-        (_columns, _isInsert, _isDelete) = (columns, seen.IsEmpty, value.IsEmpty);
-        (_base, _value) = (JsonMembers.Read(seen) ?? new(), JsonMembers.Read(value) ?? new());
+        _columns = columns;
+_isInsert = seen.IsEmpty;
+_isDelete = value.IsEmpty;
+        _base = JsonMembers.Read(seen) ?? new();
+_value = JsonMembers.Read(value) ?? new();
         _generated = JsonMembers.Read(generated) ?? new();
     }
 
@@ -128,11 +131,14 @@ internal sealed class ThreeWayMerge
 
     private MergeResult Update(ImmutableArray<TableColumn> columns, JsonMembers row, bool wins)
     {
-        var (conflicts, isChanged) = (ImmutableArray.CreateBuilder<string>(), false);
+        var conflicts = ImmutableArray.CreateBuilder<string>();
+var isChanged = false;
         foreach (var column in columns)
         {
-            var (name, isFree) = (column.Name, _columns.IsDefault);
-            var (from, to) = (BaseOf(column, row), isFree ? _value[name] : Either(_value[name], DefaultOf(column)));
+            var name = column.Name;
+var isFree = _columns.IsDefault;
+            var from = BaseOf(column, row);
+var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
             if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;

@@ -47,7 +47,13 @@ internal sealed class EtcdImport
 
     internal EtcdImport(CommandContext context, RaftClusterClient client, EtcdNodes source, EtcdNodes target, EtcdPlan plan, TimeSpan timeLimit)
     {
-        (_context, _client, _source, _target, _plan, _timeLimit, _time) = (context, client, source, target, plan, timeLimit, context.Terminal.Time);
+        _context = context;
+_client = client;
+_source = source;
+_target = target;
+_plan = plan;
+_timeLimit = timeLimit;
+_time = context.Terminal.Time;
         _leases = new EtcdLeases(source, target, _time);
         _writer = new EtcdWriter(target, _leases, Refuse, context.Terminal.Error.WriteLine);
         _copy = new EtcdTransfer(plan, source, target, _leases, _writer);
@@ -75,7 +81,8 @@ internal sealed class EtcdImport
         var keeps = Task.CompletedTask;
         try
         {
-            var (there, here) = (await _copy.LookThereAsync(stop.Token), await _copy.LookHereAsync(stop.Token));
+            var there = await _copy.LookThereAsync(stop.Token);
+var here = await _copy.LookHereAsync(stop.Token);
             if (there.ClusterId == here.ClusterId)
             {
                 throw new EtcdException(ExitCodes.Usage, "same-cluster", "--from-etcd names the cluster itself that it is to be copied to");
@@ -125,7 +132,8 @@ internal sealed class EtcdImport
 
     private async Task<int> PassAsync(CancellationToken stop)
     {
-        var (begun, lost) = (_time.GetTimestamp(), _leases.Lost);
+        var begun = _time.GetTimestamp();
+var lost = _leases.Lost;
         var revision = (await _copy.LookThereAsync(stop)).Revision;
         _copy.Begin(revision);
         _refused.Clear();
@@ -141,7 +149,9 @@ internal sealed class EtcdImport
     {
         var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var interruption = _context.Cancellation.Register(asked.SetResult);
-        var (isCounted, askedAt, leasesAt) = (false, 0L, 0L);
+        var isCounted = false;
+var askedAt = 0L;
+var leasesAt = 0L;
         while (true)
         {
             var isLast = asked.Task.IsCompleted || _plan.EndsWhenEqual;

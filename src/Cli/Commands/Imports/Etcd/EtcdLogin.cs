@@ -91,7 +91,8 @@ internal sealed record EtcdLogin
 
         try
         {
-            var (text, chain) = (PemFile.TextOf(TextFile.ReadBytes(file)), new X509Certificate2Collection());
+            var text = PemFile.TextOf(TextFile.ReadBytes(file));
+var chain = new X509Certificate2Collection();
             chain.ImportFromPem(text);
             var own = X509Certificate2.CreateFromPem(text, PemFile.TextOf(TextFile.ReadBytes(keyFile ?? file)));
             return SslStreamCertificateContext.Create(own, chain, offline: true);

@@ -37,10 +37,22 @@ internal sealed class EtcdOptions
         var hasFile = result.GetResult(file) is { Tokens.Count: > 0 };
         if (result.GetResult(From) is not { Implicit: false } from)
         {
-            return !hasFile ? "The file is missing; '-' is standard input, and --from-etcd takes a running etcd."
-                : result.GetResult(Others) is { Implicit: false } ? "--others goes with --from-etcd."
-                : result.GetResult(UntilEqual) is { Implicit: false } ? "--until-equal goes with --from-etcd."
-                : null;
+            if (!hasFile)
+{
+return "The file is missing; '-' is standard input, and --from-etcd takes a running etcd.";
+}
+
+if (result.GetResult(Others) is { Implicit: false })
+{
+return "--others goes with --from-etcd.";
+}
+
+if (result.GetResult(UntilEqual) is { Implicit: false })
+{
+return "--until-equal goes with --from-etcd.";
+}
+
+return null;
         }
 
         foreach (var option in ofFiles)
@@ -51,9 +63,17 @@ internal sealed class EtcdOptions
             }
         }
 
-        return hasFile ? "Either a file is imported or --from-etcd."
-            : from is { Tokens: [var urls] } && EndpointsOf(urls.Value) is null ? $"--from-etcd: '{urls.Value}' is no list of addresses; write http://host:port."
-            : null;
+        if (hasFile)
+{
+return "Either a file is imported or --from-etcd.";
+}
+
+if (from is { Tokens: [var urls] } && EndpointsOf(urls.Value) is null)
+{
+return $"--from-etcd: '{urls.Value}' is no list of addresses; write http://host:port.";
+}
+
+return null;
     }
 
     /// <summary>Runs the import.</summary>

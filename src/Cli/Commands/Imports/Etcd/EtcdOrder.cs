@@ -46,12 +46,15 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
     internal (IEnumerable<EtcdChange> Changes, int Count) Missing()
     {
         _steps.Sort(static (one, other) => (one.There, one.Version).CompareTo((other.There, other.Version)));
-        var (first, before, highest) = (_steps.Count, 0L, 0L);
+        var first = _steps.Count;
+var before = 0L;
+var highest = 0L;
         for (int at = 0, begin = 0; at < _steps.Count; at++)
         {
             if (_steps[at].There != _steps[begin].There)
             {
-                (begin, before) = (at, highest);
+                begin = at;
+before = highest;
             }
 
             if (_steps[at].Here <= before)

@@ -58,12 +58,14 @@ internal sealed class EtcdTransfer(
     internal async Task<bool> ChangeAsync(EtcdWatch watch, CancellationToken stop)
     {
         var changes = new List<EtcdChange>();
-        var (bytes, reached) = (0L, Reached);
+        var bytes = 0L;
+var reached = Reached;
         while (changes.Count < MostChanges && bytes < MostBytes && watch.TryRead(out var answer))
         {
             foreach (var change in answer.Events.Where(change => plan.Source.Has(change.Kv.Key)))
             {
-                var (row, key) = (change.Kv, plan.KeyOf(change.Kv.Key));
+                var row = change.Kv;
+var key = plan.KeyOf(change.Kv.Key);
                 changes.Add(change.Type == Event.Types.EventType.Delete
                     ? EtcdChange.Delete(row.ModRevision, key)
                     : new EtcdChange(row.ModRevision, key, row.Value, row.Lease, row.Version));

@@ -69,7 +69,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
 
     private async Task CopyUserAsync(string user, CancellationToken stop)
     {
-        var (named, shown) = (new Named { Name = user }, RowText.Escaped(user));
+        var named = new Named { Name = user };
+var shown = RowText.Escaped(user);
         var there = (await AskAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
         var made = new NewUser { Name = user, Options = new UserOptions { NoPassword = true } };
         if (await AddAsync((auth, options) => auth.UserAddAsync(made, options), stop))

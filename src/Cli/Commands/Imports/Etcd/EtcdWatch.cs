@@ -30,7 +30,10 @@ internal sealed class EtcdWatch : IAsyncDisposable
 
     internal EtcdWatch(EtcdNodes nodes, long from, TimeSpan timeLimit, TimeProvider time, CancellationToken stop)
     {
-        (_nodes, _next, _timeLimit, _time) = (nodes, from, timeLimit, time);
+        _nodes = nodes;
+_next = from;
+_timeLimit = timeLimit;
+_time = time;
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
         _reading = ReadAsync(_stop.Token);
     }

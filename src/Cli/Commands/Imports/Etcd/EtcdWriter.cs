@@ -39,7 +39,8 @@ internal sealed class EtcdWriter(
     /// <summary>Splits changes into requests. A revision is split only if it is too large for one request.</summary>
     private static IEnumerable<List<EtcdChange>> Parts(IEnumerable<EtcdChange> changes)
     {
-        var (part, bytes) = (new List<EtcdChange>(), 0);
+        var part = new List<EtcdChange>();
+var bytes = 0;
         foreach (var change in changes)
         {
             while (part.Count == MostChanges || (part.Count > 0 && bytes + LengthOf(change) > MostBytes))
@@ -133,7 +134,8 @@ internal sealed class EtcdWriter(
     private async Task<int> TransactAsync(List<EtcdChange> part, CancellationToken stop)
     {
         var changes = part.TakeWhile(change => change.Revision == part[0].Revision).Take(MostOfTransaction).ToList();
-        var (deletes, puts) = (new TxnRequest(), new TxnRequest());
+        var deletes = new TxnRequest();
+var puts = new TxnRequest();
         foreach (var change in changes)
         {
             if (change.Version <= 1)

@@ -32,7 +32,8 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
     public static Fault? Read(JsonElement json, ReadOnlySpan<byte> body, out UploadInput input)
     {
         var reader = new ObjectReader(json);
-        var (device, number) = (ReadId(reader, "device"), reader.Whole("number", 0, long.MaxValue - 1));
+        var device = ReadId(reader, "device");
+var number = reader.Whole("number", 0, long.MaxValue - 1);
         if (device is null != number is null)
         {
             reader.Fail(device is null ? "device" : "number", "is missing: device and number go together");

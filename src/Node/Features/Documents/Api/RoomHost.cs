@@ -32,7 +32,8 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     /// <inheritdoc/>
     public async ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write)
     {
-        var (request, change) = (new OwnRequest(node), new DocumentWrite(name, write));
+        var request = new OwnRequest(node);
+var change = new DocumentWrite(name, write);
         using var deadline = Deadline.Start(node.Options.Wait, node.Time);
         var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
         // The write's witness, the row that proves that the document still exists, is gone. Retry with another row.

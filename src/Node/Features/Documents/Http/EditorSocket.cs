@@ -40,7 +40,11 @@ internal sealed class EditorSocket : IDisposable
     private readonly Call _call;
     private Task _sending = Task.CompletedTask;
 
-    private EditorSocket(Call call, WebSocket socket) => (_call, Socket) = (call, socket);
+    private EditorSocket(Call call, WebSocket socket) 
+{
+_call = call;
+Socket = socket;
+}
 
     public WebSocket Socket { get; }
 

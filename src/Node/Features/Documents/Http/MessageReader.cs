@@ -29,7 +29,8 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     public async ValueTask<EditorMessage?> ReadAsync(Editor editor, SemaphoreSlim longMessages)
     {
         Dispose();
-        var (buffer, length) = (_short, 0);
+        var buffer = _short;
+var length = 0;
         while (true)
         {
             var part = await ReceiveAsync(buffer.AsMemory(length));

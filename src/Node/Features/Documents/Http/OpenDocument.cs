@@ -46,7 +46,8 @@ internal static class OpenDocument
     /// <summary>Validates the request, and acquires a slot among the feed's readers for it.</summary>
     private static Problem? Read(Call call, Credentials shown, out DocumentName name, out Editor editor)
     {
-        (name, editor) = (null!, null!);
+        name = null!;
+editor = null!;
         return TablePath.Read(call, out var table)
             ?? DocumentRequests.ReadName(table, PercentEncoding.Decode(call.KeyText), out name)
             ?? DocumentRequests.Admit(call, shown, name, out editor)

@@ -48,7 +48,8 @@ internal abstract record EditorMessage
         var ranges = new List<ClockRange>();
         for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
         {
-            var (client, clock) = (reader.Number(), reader.Number());
+            var client = reader.Number();
+var clock = reader.Number();
             if (clock > 0)
             {
                 ranges.Add(new ClockRange(client, 0, clock));
@@ -65,7 +66,8 @@ internal abstract record EditorMessage
         for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
         {
             // Another editor can push a client's clock beyond 53 bits, which is no fault of that client.
-            var (client, clock) = (reader.Number(), reader.Number(long.MaxValue));
+            var client = reader.Number();
+var clock = reader.Number(long.MaxValue);
             var json = reader.Json().Trim(" \t\r\n"u8);
             states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
         }

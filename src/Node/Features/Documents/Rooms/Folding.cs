@@ -44,17 +44,33 @@ internal sealed class Folding(StoredRows rows, int early)
         || _bytes > MostBytes
         || _updates + early >= Math.Max(LeastUpdates, rows.Folded / RowBytesForUpdate);
 
-    public void NoteAdded(StoredRow row) => (_updates, _bytes) = (_updates + row.Updates, _bytes + row.Size);
+    public void NoteAdded(StoredRow row) 
+{
+_updates = _updates + row.Updates;
+_bytes = _bytes + row.Size;
+}
 
     /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
-    public void NoteRemoved() =>
-        (_updates, _bytes) = (Math.Min(_updates, rows.Updates), Math.Min(_bytes, rows.Size - rows.Folded));
+    public void NoteRemoved() 
+{
+_updates = Math.Min(_updates, rows.Updates);
+_bytes = Math.Min(_bytes, rows.Size - rows.Folded);
+}
 
     /// <summary>Records that rows were removed whose content no other row has. An editor's state restores it.</summary>
-    public void NoteLoss(TimeSpan now) => (_needsRepair, _notBefore) = (true, now + _beforeRepair);
+    public void NoteLoss(TimeSpan now) 
+{
+_needsRepair = true;
+_notBefore = now + _beforeRepair;
+}
 
     /// <summary>Resets the counts, after an editor has responded with all that it could be expected to have.</summary>
-    public void NoteAnswer() => (_updates, _bytes, _needsRepair) = (0, 0, false);
+    public void NoteAnswer() 
+{
+_updates = 0;
+_bytes = 0;
+_needsRepair = false;
+}
 
     /// <summary>
     /// Records an editor's complete state, and marks the editor as unfit if the state covers too few rows.

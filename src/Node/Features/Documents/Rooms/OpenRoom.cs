@@ -30,7 +30,9 @@ internal sealed class OpenRoom
 
     public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
     {
-        (_rooms, Name, _term) = (rooms, name, term);
+        _rooms = rooms;
+Name = name;
+_term = term;
         _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
         _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(Folding.MostEarly + 1), _memory);
     }
@@ -78,7 +80,8 @@ internal sealed class OpenRoom
             _room.Receive(editor, message);
             if (_room.HasWrites && !_isWriting)
             {
-                (_isWriting, writing) = (true, new TaskCompletionSource());
+                _isWriting = true;
+writing = new TaskCompletionSource();
                 _writing = writing.Task;
             }
         }
@@ -157,7 +160,8 @@ internal sealed class OpenRoom
 
         using var cursor = new ChangeCursor(Hub, changes.Filter, revision + 1);
         Volatile.Write(ref _cursor, cursor);
-        var (opened, ticks) = (Hub.Time.GetTimestamp(), 0);
+        var opened = Hub.Time.GetTimestamp();
+var ticks = 0;
         await using var clock = Hub.Time.CreateTimer(static room => ((OpenRoom)room!).NoteTick(), this, _tick, _tick);
         while (true)
         {

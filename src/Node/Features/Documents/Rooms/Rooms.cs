@@ -74,7 +74,8 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         KeyValuePair<OpenRoom, Task>[] running;
         lock (_lock)
         {
-            (_isStopped, running) = (true, [.. _running]);
+            _isStopped = true;
+running = [.. _running];
         }
 
         Array.ForEach(running, static room => room.Key.End(Closing.Stopping));

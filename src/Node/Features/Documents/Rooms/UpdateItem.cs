@@ -158,7 +158,8 @@ internal static class UpdateItem
     /// <summary>Yjs throws at an item that refers to itself, or to a later one of its client.</summary>
     private static void ReadReference(ref WireReader reader, long client, long clock)
     {
-        var (otherClient, otherClock) = (reader.Number(), reader.Number());
+        var otherClient = reader.Number();
+var otherClock = reader.Number();
         reader.Require(otherClient != client || otherClock < clock);
     }
 

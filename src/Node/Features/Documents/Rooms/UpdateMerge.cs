@@ -160,7 +160,9 @@ internal static class UpdateMerge
         var reader = new WireReader(update);
         for (var clients = reader.Number(); clients > 0; clients--)
         {
-            var (items, client, clock) = (reader.Number(), reader.Number(), reader.Number());
+            var items = reader.Number();
+var client = reader.Number();
+var clock = reader.Number();
             for (var isInRun = false; items > 0; items--)
             {
                 var offset = update.Length - reader.Rest.Length;

@@ -50,7 +50,9 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         var clients = count > 1 ? new HashSet<long>() : null;
         for (; count > 0 && !reader.IsDamaged; count--)
         {
-            var (items, client, clock) = (reader.Number(), reader.Number(), reader.Number());
+            var items = reader.Number();
+var client = reader.Number();
+var clock = reader.Number();
 
             // Yjs would keep only the last list of a client, and so hold less than the outline says.
             reader.Require(clients?.Add(client) != false);
@@ -84,7 +86,8 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
             var client = reader.Number();
             for (var count = reader.Number(); count > 0 && !reader.IsDamaged; count--)
             {
-                var (clock, length) = (reader.Number(), reader.Number());
+                var clock = reader.Number();
+var length = reader.Number();
                 reader.Require(length > 0 && clock + length <= WireReader.Largest);
                 Append(ranges, new ClockRange(client, clock, clock + length));
             }

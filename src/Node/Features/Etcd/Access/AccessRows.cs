@@ -35,8 +35,20 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
         + "'raftctl status' shows them");
 
     /// <summary>The right of a built-in role; null for any other name.</summary>
-    public static Right? FixedRightOf(string role) =>
-        role == Root ? Right.Admin : Rights.Read(role) is not Right.Site and var right ? right : null;
+    public static Right? FixedRightOf(string role) 
+{
+if (role == Root)
+{
+return Right.Admin;
+}
+
+if (Rights.Read(role) is not Right.Site and var right)
+{
+return right;
+}
+
+return null;
+}
 
     /// <summary>Builds a response from a linearizable read of the rows.</summary>
     public async ValueTask<Reply> ReadAsync(EtcdCall call, Func<IRowReader, Reply> answer)

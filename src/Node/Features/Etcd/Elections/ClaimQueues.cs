@@ -75,7 +75,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             {
                 var older = line.Known.GetViewBetween(
                     new Entry(long.MinValue, ByteString.Empty), new Entry(own.Created, ByteString.Empty));
-                (before, isComplete) = (older.Max, own.Created <= line.CompleteUpTo);
+                before = older.Max;
+isComplete = own.Created <= line.CompleteUpTo;
             }
 
             // Open the view after reading the cache, so that it includes everything that other waiters have seen.
@@ -116,7 +117,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// </summary>
     private async ValueTask ReadAsync(IRowReader view, Line line, Entry own, CancellationToken aborted)
     {
-        var (upTo, most) = (view.Position.Revision, KeptForEach * line.Waiters);
+        var upTo = view.Position.Revision;
+var most = KeptForEach * line.Waiters;
         var newestFirst = new PriorityQueue<Entry, long>();
         var pace = new Pace(reads);
         Row? before = null;

@@ -37,9 +37,17 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         }
 
         var (answer, refusal) = await claims.TransactAsync(call, Claims.IfHeld(leader.Key, leader.Rev, Claims.Put(leader.Key, leader.Lease, request.Value)));
-        return answer is null ? refusal!
-            : answer.Succeeded ? Reply.Of(new ProclaimResponse { Header = answer.Header })
-            : EtcdStatus.NotElected;
+        if (answer is null)
+{
+return refusal!;
+}
+
+if (answer.Succeeded)
+{
+return Reply.Of(new ProclaimResponse { Header = answer.Header });
+}
+
+return EtcdStatus.NotElected;
     }
 
     /// <summary>Removes the leader's claim, so that the next candidate leads.</summary>
@@ -59,7 +67,17 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     public async ValueTask<Reply> LeaderAsync(EtcdCall call, LeaderRequest request)
     {
         var (answer, refusal) = await FindAsync(call, request);
-        return answer is null ? refusal! : answer.Kv is null ? EtcdStatus.NobodyElected : Reply.Of(answer);
+        if (answer is null)
+{
+return refusal!;
+}
+
+if (answer.Kv is null)
+{
+return EtcdStatus.NobodyElected;
+}
+
+return Reply.Of(answer);
     }
 
     /// <summary>Streams each new leader, and each new value of it, until the client leaves.</summary>
@@ -110,7 +128,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return (null, 0, refusal);
         }
 
-        var (row, revision) = (found.Kv, found.Header.Revision);
+        var row = found.Kv;
+var revision = found.Header.Revision;
         if (row is not null)
         {
             refusal = budget.Spend(ResponseMeter.SizeOf(row)) ?? await TellAsync(call, stream, row, revision);

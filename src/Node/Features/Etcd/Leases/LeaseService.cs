@@ -91,16 +91,25 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             (outcome, refusal) = await proposals.ProposeAsync(end, call);
         }
 
-        return outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } ? refusal!
-            : ended.Leases == 0 ? EtcdStatus.LeaseNotFound
-            : Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) });
+        if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
+{
+return refusal!;
+}
+
+if (ended.Leases == 0)
+{
+return EtcdStatus.LeaseNotFound;
+}
+
+return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) });
     }
 
     /// <summary>Keeps leases alive, one message after the other, until the client ends the stream.</summary>
     public async ValueTask<EtcdStatus> KeepAliveAsync(EtcdCall call, IEtcdStream stream)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
-        var (period, leaderless) = (TimeSpan.FromMilliseconds(500), TimeSpan.Zero);
+        var period = TimeSpan.FromMilliseconds(500);
+var leaderless = TimeSpan.Zero;
 
         // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
         await using var clock = call.NeedsLeader ? api.Time.CreateTimer(Look, null, period, period) : null;

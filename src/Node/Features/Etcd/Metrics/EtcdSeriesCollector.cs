@@ -23,7 +23,8 @@ internal sealed class EtcdSeriesCollector(
     /// <inheritdoc/>
     public ValueTask CollectAsync(Sheet sheet, CancellationToken cancellation)
     {
-        var (status, measures) = (consensus.Status, metrics.Consensus);
+        var status = consensus.Status;
+var measures = metrics.Consensus;
         sheet.Set(EtcdSeries.Id, 1, IdOf(options.Node));
         sheet.Set(EtcdSeries.Version, 1, options.EtcdVersion.ToString());
         sheet.Set(EtcdSeries.HasLeader, status.Leader is not null);

@@ -14,16 +14,36 @@ internal static class RangeAnswer
         Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
 
     /// <summary>Validates a request; null if it is valid.</summary>
-    public static EtcdStatus? Check(RangeRequest request) =>
-        request.Key.IsEmpty ? EtcdStatus.EmptyKey
-        : Enum.IsDefined(request.SortOrder) && Enum.IsDefined(request.SortTarget) ? null
-        : EtcdStatus.InvalidSort;
+    public static EtcdStatus? Check(RangeRequest request) 
+{
+if (request.Key.IsEmpty)
+{
+return EtcdStatus.EmptyKey;
+}
+
+if (Enum.IsDefined(request.SortOrder) && Enum.IsDefined(request.SortTarget))
+{
+return null;
+}
+
+return EtcdStatus.InvalidSort;
+}
 
     /// <summary>Why rows can't be read at a revision; null when they can.</summary>
-    public static EtcdStatus? CheckRevision(IRowReader rows, long revision) =>
-        revision > rows.Position.Revision ? EtcdStatus.FutureRevision
-        : revision > 0 && revision < rows.OldestRevision ? EtcdStatus.Compacted
-        : null;
+    public static EtcdStatus? CheckRevision(IRowReader rows, long revision) 
+{
+if (revision > rows.Position.Revision)
+{
+return EtcdStatus.FutureRevision;
+}
+
+if (revision > 0 && revision < rows.OldestRevision)
+{
+return EtcdStatus.Compacted;
+}
+
+return null;
+}
 
     /// <summary>The revision that a request reads.</summary>
     public static long RevisionOf(IRowReader rows, RangeRequest request) =>
@@ -78,8 +98,8 @@ internal static class RangeAnswer
     private static async ValueTask<EtcdStatus?> ReadSortedAsync(
         RangeResponse answer, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
     {
-        var (revision, isByValue) =
-            (RevisionOf(rows, request), request.SortTarget == RangeRequest.Types.SortTarget.Value);
+        var revision = RevisionOf(rows, request);
+var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
         var found = new List<Row>();
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
         {

@@ -30,7 +30,9 @@ internal sealed class RangeParts : IDisposable
     /// <param name="request">The request.</param>
     public RangeParts(IRowReader rows, RangeRequest request)
     {
-        (_rows, _request, _keys) = (rows, request, KeyRanges.Of(request.Key, request.RangeEnd));
+        _rows = rows;
+_request = request;
+_keys = KeyRanges.Of(request.Key, request.RangeEnd);
         _revision = RangeAnswer.RevisionOf(rows, request);
         _walk = rows.Range(TableNames.KeyValue, _keys, _revision, RangeAnswer.IsDescending(request)).GetEnumerator();
     }

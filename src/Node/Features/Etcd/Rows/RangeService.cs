@@ -135,7 +135,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         using var parts = new RangeParts(rows, request);
         while (!parts.IsDone)
         {
-            var (part, pace) = (new RangeResponse(), call.BeginRead());
+            var part = new RangeResponse();
+var pace = call.BeginRead();
             call.Budget.Restart();
             var refusal = await parts.ReadAsync(part, RangeParts.PartBytes, call, pace);
 

@@ -24,7 +24,8 @@ internal sealed class TransactionAnswer
     /// <param name="later">The plan for reading from history, if the log entry had no reads.</param>
     public TransactionAnswer(Outcome.Transacted outcome, HistoryReads? later)
     {
-        (_later, _after) = (later, outcome.Revision);
+        _later = later;
+_after = outcome.Revision;
         _revision = _before = outcome.Results.Any(HasChanged) ? _after - 1 : _after;
     }
 

@@ -17,13 +17,35 @@ internal static class TransactionCheck
         ?? (Touched.Of(request.Success) is null || Touched.Of(request.Failure) is null ? EtcdStatus.DuplicateKey : null);
 
     /// <summary>Validates a put; null if it is valid.</summary>
-    public static EtcdStatus? Check(PutRequest request, NodeOptions options) =>
-        request.Key.IsEmpty ? EtcdStatus.EmptyKey
-        : IsLong(request.Key) || IsLong(request.Value, options) ? EtcdStatus.RequestTooLarge
-        : request.IgnoreValue && !request.Value.IsEmpty ? EtcdStatus.ValueProvided
-        : request.IgnoreLease && request.Lease != 0 ? EtcdStatus.LeaseProvided
-        : request.Lease < 0 ? EtcdStatus.LeaseNotFound
-        : null;
+    public static EtcdStatus? Check(PutRequest request, NodeOptions options) 
+{
+if (request.Key.IsEmpty)
+{
+return EtcdStatus.EmptyKey;
+}
+
+if (IsLong(request.Key) || IsLong(request.Value, options))
+{
+return EtcdStatus.RequestTooLarge;
+}
+
+if (request.IgnoreValue && !request.Value.IsEmpty)
+{
+return EtcdStatus.ValueProvided;
+}
+
+if (request.IgnoreLease && request.Lease != 0)
+{
+return EtcdStatus.LeaseProvided;
+}
+
+if (request.Lease < 0)
+{
+return EtcdStatus.LeaseNotFound;
+}
+
+return null;
+}
 
     /// <summary>Validates a delete; null if it is valid.</summary>
     public static EtcdStatus? Check(DeleteRangeRequest request) =>
@@ -51,11 +73,22 @@ internal static class TransactionCheck
     private static EtcdStatus? Check(TxnRequest request, int most, NodeOptions options)
     {
         var operations = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
-        return operations > most ? EtcdStatus.TooManyOperations
-            : request.Compare.Any(compare => compare.Key.IsEmpty) ? EtcdStatus.EmptyKey
-            : request.Compare.Any(compare => IsLong(compare.Key) || IsLong(compare.RangeEnd))
-                ? EtcdStatus.RequestTooLarge
-            : request.Success.Concat(request.Failure).Select(
+        if (operations > most)
+{
+return EtcdStatus.TooManyOperations;
+}
+
+if (request.Compare.Any(compare => compare.Key.IsEmpty))
+{
+return EtcdStatus.EmptyKey;
+}
+
+if (request.Compare.Any(compare => IsLong(compare.Key) || IsLong(compare.RangeEnd)))
+{
+return EtcdStatus.RequestTooLarge;
+}
+
+return request.Success.Concat(request.Failure).Select(
                 operation => Check(operation, most - operations, options)).FirstOrDefault(fault => fault is not null);
     }
 

@@ -52,10 +52,20 @@ internal sealed class TransactionPath
     private static EtcdStatus? Check(IRowReader rows, RangeRequest range) =>
         range.Revision < 0 && rows.OldestRevision > 0 ? EtcdStatus.Compacted : RangeAnswer.CheckRevision(rows, range.Revision);
 
-    private static EtcdStatus? Check(IRowReader rows, PutRequest put) =>
-        (put.IgnoreValue || put.IgnoreLease) && rows.Get(TableNames.KeyValue, put.Key.Span, rows.Position.Revision) is null ? EtcdStatus.KeyNotFound
-        : HasLease(rows, put.Lease) ? null
-        : EtcdStatus.LeaseNotFound;
+    private static EtcdStatus? Check(IRowReader rows, PutRequest put) 
+{
+if ((put.IgnoreValue || put.IgnoreLease) && rows.Get(TableNames.KeyValue, put.Key.Span, rows.Position.Revision) is null)
+{
+return EtcdStatus.KeyNotFound;
+}
+
+if (HasLease(rows, put.Lease))
+{
+return null;
+}
+
+return EtcdStatus.LeaseNotFound;
+}
 
     /// <summary>The operations of all branches, with nested transactions flattened.</summary>
     public static IEnumerable<RequestOp> All(TxnRequest request) => request.Success.Concat(request.Failure)

@@ -35,7 +35,8 @@ internal sealed class TransactionPlan
         foreach (var request in branch)
         {
             var before = _operations.Count;
-            var (then, otherwise) = ((TransactionPlan?)null, (TransactionPlan?)null);
+            var then = (TransactionPlan?)null;
+var otherwise = (TransactionPlan?)null;
             switch (request.RequestCase)
             {
                 case RequestOp.RequestOneofCase.RequestRange:

@@ -29,7 +29,10 @@ internal sealed class TransactionService(
             return fault;
         }
 
-        var (writes, isHistoric, usesLeases, isLocal) = (false, false, false, true);
+        var writes = false;
+var isHistoric = false;
+var usesLeases = false;
+var isLocal = true;
         foreach (var operation in TransactionPath.All(request))
         {
             writes |= operation.RequestRange is null;
@@ -116,7 +119,8 @@ internal sealed class TransactionService(
         }
 
         using var rows = reads.Read();
-        var (isWhole, pace) = (true, call.BeginRead());
+        var isWhole = true;
+var pace = call.BeginRead();
         foreach (var (range, fill) in open)
         {
             var answer = new RangeResponse();
@@ -200,7 +204,8 @@ internal sealed class TransactionService(
         answer.Succeeded = path.HasSucceeded(request);
         foreach (var operation in answer.Succeeded ? request.Success : request.Failure)
         {
-            var (response, header) = (new ResponseOp(), new ResponseHeader());
+            var response = new ResponseOp();
+var header = new ResponseHeader();
             EtcdStatus? refusal;
             if (operation.RequestTxn is { } inner)
             {

@@ -73,9 +73,11 @@ internal sealed class BoltFile
             root.Add(Encoding.UTF8.GetBytes(bucket.Name), BucketAt(tree.End()));
         }
 
-        var (rootPage, count) = (root.End(), pages.Count);
+        var rootPage = root.End();
+var count = pages.Count;
         Invariant.Holds(_count == 0 || (_root, _count) == (rootPage, count), "a file is written as it was laid out");
-        (_root, _count) = (rootPage, count);
+        _root = rootPage;
+_count = count;
         yield return pages.Written;
     }
 

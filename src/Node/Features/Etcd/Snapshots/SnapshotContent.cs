@@ -66,7 +66,8 @@ internal static class SnapshotContent
     private static IEnumerable<BoltRow> Rows(SortedRecords rows)
     {
         var key = new byte[SubAt + sizeof(long)];
-        var (last, sub) = (0L, 0L);
+        var last = 0L;
+var sub = 0L;
         foreach (var (revision, record) in rows.Read())
         {
             (last, sub) = (revision, revision == last ? sub + 1 : 0);

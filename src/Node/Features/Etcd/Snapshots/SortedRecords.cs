@@ -201,7 +201,9 @@ internal sealed class SortedRecords(string folder, int most, Func<long, bool> ha
             var rest = _buffer.AsSpan(_at, _filled - _at);
             var buffer = count > _buffer.Length ? new byte[count] : _buffer;
             rest.CopyTo(buffer);
-            (_buffer, _at, _filled) = (buffer, 0, rest.Length);
+            _buffer = buffer;
+_at = 0;
+_filled = rest.Length;
             while (_filled < count)
             {
                 var read = RandomAccess.Read(file, _buffer.AsSpan(_filled, (int)Math.Min(_buffer.Length - _filled, end - _next)), _next);

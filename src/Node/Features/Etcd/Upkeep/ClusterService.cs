@@ -67,22 +67,42 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         : ChangeAsync(call, new MemberChange.Remove(member.Member.Id), () => new MemberRemoveResponse { Header = headers.At(0), Members = { Members() } });
 
     /// <summary>Gives a learner its vote.</summary>
-    public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request) =>
-        Find(request.ID, out var refusal) is not { } member ? new(refusal)
-        : member.Configured.Role != MemberRole.Learner ? new(EtcdStatus.NotLearner)
-        : ChangeAsync(
+    public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request) 
+{
+if (Find(request.ID, out var refusal) is not { } member)
+{
+return new(refusal);
+}
+
+if (member.Configured.Role != MemberRole.Learner)
+{
+return new(EtcdStatus.NotLearner);
+}
+
+return ChangeAsync(
             call,
             new MemberChange.Alter(member.Member.Id) { Role = MemberRole.Voter },
             () => new MemberPromoteResponse { Header = headers.At(0), Members = { Members() } });
+}
 
     /// <summary>Changes a member's peer address. A member has exactly one.</summary>
-    public ValueTask<Reply> UpdateAsync(EtcdCall call, MemberUpdateRequest request) =>
-        ReadPeer(request.PeerURLs) is not { } peer ? new(EtcdStatus.BadMemberUrls)
-        : Find(request.ID, out var refusal) is not { } member ? new(refusal)
-        : ChangeAsync(
+    public ValueTask<Reply> UpdateAsync(EtcdCall call, MemberUpdateRequest request) 
+{
+if (ReadPeer(request.PeerURLs) is not { } peer)
+{
+return new(EtcdStatus.BadMemberUrls);
+}
+
+if (Find(request.ID, out var refusal) is not { } member)
+{
+return new(refusal);
+}
+
+return ChangeAsync(
             call,
             new MemberChange.Alter(member.Member.Id) { Peer = peer },
             () => new MemberUpdateResponse { Header = headers.At(0), Members = { Members() } });
+}
 
     private static PeerAddress? ReadPeer(RepeatedField<string> urls) =>
         urls is [var url] && url.Split("://") is ["http" or "https", var address]
@@ -134,7 +154,8 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             return shown;
         }
 
-        (shown.Name, shown.IsLearner) = (known.Id, !known.IsVoter);
+        shown.Name = known.Id;
+shown.IsLearner = !known.IsVoter;
         shown.ClientURLs.Add(Addresses.Show(known.Member.Url));
         return shown;
     }

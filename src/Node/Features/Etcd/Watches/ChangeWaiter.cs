@@ -22,7 +22,9 @@ internal sealed class ChangeWaiter : IDisposable
     /// </param>
     public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, ResponseMeter? budget = null)
     {
-        (_hub, _budget, _events) = (hub, budget, new WatchEvents(budget));
+        _hub = hub;
+_budget = budget;
+_events = new WatchEvents(budget);
         _watch = new Watch(hub, 0, keys, next, _ => _signal.Writer.TryWrite(true));
     }
 

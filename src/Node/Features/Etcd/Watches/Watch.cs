@@ -28,8 +28,12 @@ internal sealed class Watch : IDisposable
     /// <param name="wake">Called when there are changes for it.</param>
     public Watch(ChangeHub hub, long id, WatchCreateRequest request, long start, Action<Watch> wake)
     {
-        (Id, Start, Keys) = (id, start, KeyRanges.Of(request.Key, request.RangeEnd));
-        (WantsBefore, WantsProgress, MaySplit) = (request.PrevKv, request.ProgressNotify, request.Fragment);
+        Id = id;
+Start = start;
+Keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        WantsBefore = request.PrevKv;
+WantsProgress = request.ProgressNotify;
+MaySplit = request.Fragment;
         var operations = new List<ChangeOperation>();
         if (!request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput))
         {

@@ -39,7 +39,11 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     public async ValueTask<WatchStep> ReadAsync(Watch watch, CancellationToken stop)
     {
         var cursor = watch.Cursor;
-        (_watch, _bytes, _isRest, _failedAt, _refusal) = (watch, 0, cursor.IsInside, 0, null);
+        _watch = watch;
+_bytes = 0;
+_isRest = cursor.IsInside;
+_failedAt = 0;
+_refusal = null;
         var events = _events;
         FeedStep step;
         do
@@ -95,7 +99,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         // is read one slice at a time.
         if (!_isRest && budget?.Spend(bytes) is { } refusal)
         {
-            (_failedAt, _refusal) = (change.Revision, refusal);
+            _failedAt = change.Revision;
+_refusal = refusal;
             return false;
         }
 

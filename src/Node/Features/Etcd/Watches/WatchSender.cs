@@ -37,7 +37,8 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                         answer.Fragment = made.Kv.ModRevision == answer.Events[^1].Kv.ModRevision;
                         answer.Header = headers.At(answer.Events[^1].Kv.ModRevision);
                         await stream.WriteAsync(answer);
-                        (answer, size) = (null, 0);
+                        answer = null;
+size = 0;
                     }
 
                     (answer ??= new WatchResponse { WatchId = watch.Id }).Events.Add(made);

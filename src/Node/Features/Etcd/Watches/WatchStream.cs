@@ -166,9 +166,17 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private EtcdStatus? Over()
     {
         _leaderlessSince = api.Consensus.Leadership.Leader is null ? _leaderlessSince ?? _hub.Time.GetTimestamp() : null;
-        return _hub.IsStopping ? EtcdStatus.Stopped
-            : call.NeedsLeader && _leaderlessSince is { } since && _hub.Time.GetElapsedTime(since) >= EtcdLimits.LongestLeaderless ? EtcdStatus.NoLeader
-            : null;
+        if (_hub.IsStopping)
+{
+return EtcdStatus.Stopped;
+}
+
+if (call.NeedsLeader && _leaderlessSince is { } since && _hub.Time.GetElapsedTime(since) >= EtcdLimits.LongestLeaderless)
+{
+return EtcdStatus.NoLeader;
+}
+
+return null;
     }
 
     private async ValueTask ServeAsync()

@@ -276,10 +276,20 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeTu
             (StatusCode)byte.Parse(code, CultureInfo.InvariantCulture), Uri.UnescapeDataString(Find(Message) ?? ""));
         return status == EtcdStatus.NotLeader ? EtcdStatus.NotLeader : status;
 
-        string? Find(string name) =>
-            answer.TrailingHeaders.TryGetValues(name, out var trailing) ? trailing.First()
-            : answer.Headers.TryGetValues(name, out var leading) ? leading.First()
-            : null;
+        string? Find(string name) 
+{
+if (answer.TrailingHeaders.TryGetValues(name, out var trailing))
+{
+return trailing.First();
+}
+
+if (answer.Headers.TryGetValues(name, out var leading))
+{
+return leading.First();
+}
+
+return null;
+}
     }
 
     private static string Number(StatusCode code) => ((byte)code).ToString(CultureInfo.InvariantCulture);

@@ -19,7 +19,8 @@ internal sealed class LongAnswer : IDisposable
     /// </param>
     public LongAnswer(HttpContext http, int length)
     {
-        (_http, _isJson) = (http, !GrpcStream.Is(http.Request));
+        _http = http;
+_isJson = !GrpcStream.Is(http.Request);
         _limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         _limit.CancelAfter(EtcdLimits.TimeToTake(length));
         if (_isJson)

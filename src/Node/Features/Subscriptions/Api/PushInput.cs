@@ -34,7 +34,8 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         var timeout = SubscriptionInput.Time(
             reader, "timeout", TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(5));
         var concurrency = (int)(reader.Whole("concurrency", 1, MostConcurrency) ?? 16);
-        var (most, key) = ((int)(reader.Whole("most", 1, MostEvents) ?? 1), ReadKey(reader));
+        var most = (int)(reader.Whole("most", 1, MostEvents) ?? 1);
+var key = ReadKey(reader);
         reader.End();
         if (reader.Fault is { } fault)
         {

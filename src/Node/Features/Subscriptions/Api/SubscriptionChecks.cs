@@ -52,7 +52,8 @@ internal static class SubscriptionChecks
     /// <summary>Checks that events can be delivered from a revision on.</summary>
     public static Problem? CheckFrom(IRowReader rows, long? from)
     {
-        var (oldest, newest) = (rows.OldestRevision, rows.Position.Revision);
+        var oldest = rows.OldestRevision;
+var newest = rows.Position.Revision;
         if (from > newest + 1)
         {
             return Problem.Malformed("from", $"from is {from}, but the newest revision is {newest}");

@@ -28,7 +28,8 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     /// <returns>The error; null if the definition is valid.</returns>
     public static Fault? Read(JsonElement json, out SubscriptionInput input)
     {
-        var (reader, usual) = (new ObjectReader(json), new SubscriptionDefinition());
+        var reader = new ObjectReader(json);
+var usual = new SubscriptionDefinition();
         var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
         var on = Texts(reader, "on", MostTerms, word => words.Contains(word) ? null : NoneOf(word, words));
         var retries = Texts(

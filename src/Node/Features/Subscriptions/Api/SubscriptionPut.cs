@@ -92,7 +92,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     /// </summary>
     private Problem? CheckHold(Caller? caller, SubscriptionRow? found)
     {
-        var (hold, maximum) = (input.Definition.Hold, SubscriptionDefinition.DefaultHold);
+        var hold = input.Definition.Hold;
+var maximum = SubscriptionDefinition.DefaultHold;
         var isLonger = hold > maximum && (found is null || hold > found.Definition.Hold);
         return !isLonger || SubscriptionChecks.MayWrite(caller, input.Definition)
             ? null

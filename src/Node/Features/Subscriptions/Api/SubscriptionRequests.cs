@@ -186,7 +186,8 @@ internal static class SubscriptionRequests
     private static Result ReadLetters(
         NodeServices node, Subscription found, EventPlace from, int most, Reservation memory)
     {
-        var (name, ids) = (found.Name, found.Ids);
+        var name = found.Name;
+var ids = found.Ids;
         using var rows = node.Store.Read();
         using var renderer = new EventRenderer(name, ids, rows, node.Definitions, memory);
         var items = new List<(string Id, DeadLetter Letter, byte[] Event)>();

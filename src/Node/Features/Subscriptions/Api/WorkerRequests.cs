@@ -25,7 +25,8 @@ internal static class WorkerRequests
     public static async ValueTask TakeAsync(
         RequestContext request, string name, int most, TimeSpan wait, Func<Problem?> recheck)
     {
-        var (node, begun) = (request.Node, request.Node.Time.GetTimestamp());
+        var node = request.Node;
+var begun = request.Node.Time.GetTimestamp();
         // A forwarded request may have less time left. Reserve some to save the claim and send the response.
         var limit = request.Options.Wait - TimeSpan.FromTicks(
             Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));

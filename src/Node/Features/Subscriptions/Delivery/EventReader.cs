@@ -55,7 +55,9 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         Action wake)
     {
         var hub = node.Hub;
-        (_definition, _store, _sink) = (definition, hub.Store, sink);
+        _definition = definition;
+_store = hub.Store;
+_sink = sink;
         _selector = new EventSelector(definition, node.Tables);
         _openView = () => _view ??= _store.Read();
         _rest = KeyRange.Prefix(definition.PrefixBytes());
@@ -152,7 +154,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
         _tables ??= new(
             _definition.Table is { } one ? [one] : view.Tables().Where(name => !SystemTables.IsSystem(name)));
-        var (time, left) = (ChangeTimes.Of(view, revision), (long)BytesInSlice);
+        var time = ChangeTimes.Of(view, revision);
+var left = (long)BytesInSlice;
         while (_tables.TryPeek(out var table))
         {
             foreach (var row in view.Range(table, _rest, revision))

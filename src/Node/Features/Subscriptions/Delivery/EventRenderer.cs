@@ -57,7 +57,9 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>An event for its next attempt.</summary>
     public DeliveredEvent? Render(PendingEvent pending)
     {
-        var (place, attempt, facts) = (pending.Place, pending.Attempts + 1, pending.Facts!);
+        var place = pending.Place;
+var attempt = pending.Attempts + 1;
+var facts = pending.Facts!;
         if (Compose(HeadOf(place, facts.Time, attempt), pending) is not { } json)
         {
             return null;
@@ -97,7 +99,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
 
     private byte[]? Compose(string head, PendingEvent pending)
     {
-        var (facts, revision) = (pending.Facts!, pending.Place.Revision);
+        var facts = pending.Facts!;
+var revision = pending.Place.Revision;
         if (pending.IsLetter)
         {
             return DeadLetters.Find(rows, name, pending.Place) is { } letter ? Compose(head, letter) : null;
@@ -110,7 +113,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
 
         var before = facts.Op is "update" or "delete" ? rows.Get(facts.Table, facts.Key, revision - 1) : null;
         var after = facts.Op is "delete" ? null : rows.Get(facts.Table, facts.Key, revision);
-        var (op, table) = (Encoding.UTF8.GetBytes(facts.Op), Encoding.UTF8.GetBytes(facts.Table));
+        var op = Encoding.UTF8.GetBytes(facts.Op);
+var table = Encoding.UTF8.GetBytes(facts.Table);
         before = _shaper.Shape(rows, table, revision, before);
         after = _shaper.Shape(rows, table, revision, after);
         return Compose(
@@ -132,7 +136,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
             return null;
         }
 
-        var (json, start) = (Array.Empty<byte>(), head.Length - 1);
+        var json = Array.Empty<byte>();
+var start = head.Length - 1;
         if (stored <= Short)
         {
             _short.ResetWrittenCount();

@@ -163,7 +163,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         if (_bound.Revision != defined)
         {
             var table = tables.Find(rows, definition.Table!, at);
-            var (columns, wheres) = (table?.Definition ?? TableDefinition.Free, definition.Where.Select(Where.Parse));
+            var columns = table?.Definition ?? TableDefinition.Free;
+var wheres = definition.Where.Select(Where.Parse);
             _shape = new RowShape(columns);
             _fits = definition.CheckColumns(columns) is null;
             if (RowFilter.Bind(wheres!, columns, out _filter) is not null)

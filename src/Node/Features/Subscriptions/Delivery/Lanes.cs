@@ -41,7 +41,9 @@ internal sealed class Lanes
             lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
 
-        (pending.Claim, pending.Due, pending.IsFinished) = (claim, due, isFinished);
+        pending.Claim = claim;
+pending.Due = due;
+pending.IsFinished = isFinished;
         if (lane is not null)
         {
             Offer(pending.Facts!.Lane, lane);

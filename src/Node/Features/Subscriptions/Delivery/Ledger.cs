@@ -46,8 +46,13 @@ internal sealed partial class Ledger
     public Ledger(
         SubscriptionDefinition definition, SubscriptionProgress saved, TimeProvider time, WindowBudget? budget = null)
     {
-        (_definition, _time, _cluster, _rowsAt) = (definition, time, saved.Cluster, saved.RowsAt);
-        (Pause, LastClaim, FailingSince) = (saved.Pause, saved.LastClaim, saved.FailingSince);
+        _definition = definition;
+_time = time;
+_cluster = saved.Cluster;
+_rowsAt = saved.RowsAt;
+        Pause = saved.Pause;
+LastClaim = saved.LastClaim;
+FailingSince = saved.FailingSince;
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetClaims))
         {
@@ -319,7 +324,9 @@ internal sealed partial class Ledger
             _ = Revived.Add(pending.Place);
         }
 
-        (FailingSince, Delivered, Version) = (0, Delivered + 1, Version + 1);
+        FailingSince = 0;
+Delivered = Delivered + 1;
+Version = Version + 1;
     }
 
     private sealed class Holding(List<PendingEvent> events)

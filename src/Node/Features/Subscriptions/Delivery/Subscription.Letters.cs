@@ -54,7 +54,8 @@ internal sealed partial class Subscription
     /// <summary>Counts the stored letters, and completes the replayed ones.</summary>
     private void LoadLetters(IRowReader rows)
     {
-        var (count, bytes) = (0, 0L);
+        var count = 0;
+var bytes = 0L;
         foreach (var letter in DeadLetters.Read(rows, Name))
         {
             count++;
@@ -128,8 +129,11 @@ internal sealed partial class Subscription
                 continue;
             }
 
-            var (place, facts, why) = (pending.Place, pending.Facts!, pending.Why ?? "its attempts ran out");
-            var (now, bytes) = (_services.Time.GetUtcNow(), stored?.Bytes ?? change.Length);
+            var place = pending.Place;
+var facts = pending.Facts!;
+var why = pending.Why ?? "its attempts ran out";
+            var now = _services.Time.GetUtcNow();
+var bytes = stored?.Bytes ?? change.Length;
             letters.Add(new(place.Revision, place.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why));
             pieces.AddRange(stored is null ? DeadLetters.WriteChange(Name, place, change) : []);
             _ = events.Add(pending);

@@ -120,7 +120,8 @@ internal sealed partial class Subscription : IEventSink
 
     private SubscriptionStatus StatusOf(Ledger ledger, IRowReader rows)
     {
-        var (next, events) = (ledger.Window.Next, ledger.Window.Events);
+        var next = ledger.Window.Next;
+var events = ledger.Window.Events;
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
         var isLost = !EventRenderer.Has(rows, next);
         var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;

@@ -70,7 +70,10 @@ internal sealed partial class Subscription : IDeliveries
     /// <summary>Loads a subscription from a view that has all that earlier leaders saved.</summary>
     public Subscription(SubscriptionServices services, long term, SubscriptionRow row, IRowReader rows)
     {
-        (_services, _term, _row, _secrets) = (services, term, row, PushSecrets.Read(rows, row.Name));
+        _services = services;
+_term = term;
+_row = row;
+_secrets = PushSecrets.Read(rows, row.Name);
         Owner = SubscriptionOwner.Read(rows, Name);
         var history = services.Consensus.HistoryId;
         Ids = Owner.HasOwnIds ? EventIds.Own(history, Name) : EventIds.Shared(history);

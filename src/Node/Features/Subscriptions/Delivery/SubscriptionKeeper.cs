@@ -43,7 +43,8 @@ internal sealed class SubscriptionKeeper(SubscriptionServices services) : IAsync
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     public async ValueTask<bool> LeadsAsync(bool proves, CancellationToken cancellation)
     {
-        var (term, consensus) = (Volatile.Read(ref _term), services.Consensus);
+        var term = Volatile.Read(ref _term);
+var consensus = services.Consensus;
         if (term > 0 && (proves || Volatile.Read(ref _confirmed) != term))
         {
             try

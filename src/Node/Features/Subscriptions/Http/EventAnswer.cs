@@ -31,7 +31,8 @@ internal sealed class EventAnswer
 
         var length = answer.Parts().Sum(static part => (long)part.Length);
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        (call.Response.ContentType, call.Response.ContentLength) = ("application/json", length);
+        call.Response.ContentType = "application/json";
+call.Response.ContentLength = length;
         if (!call.IsHead)
         {
             call.TakeRoomForAnswer(Math.Min(length, Piece));
@@ -89,7 +90,8 @@ internal sealed class EventAnswer
                     return;
                 }
 
-                (rest, left) = (rest[left..], Piece);
+                rest = rest[left..];
+left = Piece;
             }
 
             call.Response.BodyWriter.Write(rest.Span);

@@ -52,7 +52,8 @@ internal static class SubscriptionCalls
     public static ValueTask ReplayAsync(Call call) => WithJsonAsync(call, LongestDefinition, (name, json, body) =>
     {
         var reader = new ObjectReader(json);
-        var (isStated, isDead) = (reader.Has("from"), reader.Switch("dead"));
+        var isStated = reader.Has("from");
+var isDead = reader.Switch("dead");
         var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
         var from = reader.Whole("from", 0, Operation.Compact.HighestRaise);
         reader.End();
@@ -93,7 +94,8 @@ internal static class SubscriptionCalls
 
     public static ValueTask TakeAsync(Call call)
     {
-        var (options, worker) = (call.Options, call.Query.Take("worker"));
+        var options = call.Options;
+var worker = call.Query.Take("worker");
         var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MostEvents, out var most);
         if (worker?.Length > FieldLimits.MaximumOwnerLength)
         {

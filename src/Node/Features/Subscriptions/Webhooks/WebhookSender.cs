@@ -28,7 +28,8 @@ internal sealed class WebhookSender : IDisposable
     /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
     public WebhookSender(WebhookAllowList allowed, TimeProvider time, NameResolver? resolve = null)
     {
-        (_guard, _time) = (new AddressGuard(allowed, resolve ?? Dns.GetHostAddressesAsync), time);
+        _guard = new AddressGuard(allowed, resolve ?? Dns.GetHostAddressesAsync);
+_time = time;
         _http = new HttpMessageInvoker(new SocketsHttpHandler
         {
             UseProxy = false,

@@ -40,7 +40,8 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
 
     private async Task<bool> StepAsync(CancellationToken stop)
     {
-        var (rows, isBusy) = (parts.Layouts.Rows, false);
+        var rows = parts.Layouts.Rows;
+var isBusy = false;
         if (parts.Tables.Placed.Count > 0)
         {
             await disks.RefreshAsync().WaitAsync(_pause, parts.Time, stop)
@@ -97,7 +98,8 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
             return false;
         }
 
-        var (members, step) = (disks.Candidates(settings), known.NextVersion(parts.Options.Epoch));
+        var members = disks.Candidates(settings);
+var step = known.NextVersion(parts.Options.Epoch);
         var layouts = known.Partitions.ToArray();
         var ended = await EndMovesAsync(table, layouts, members, step, stop).ConfigureAwait(false);
         if (Array.Exists(layouts, layout => layout.IsMoving)
@@ -203,7 +205,8 @@ internal sealed partial class Mover(CopyParts parts, CopyServer server, DiskSurv
                 && move.Fillers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, move)))
             {
                 move.Fillers.ToList().ForEach(disk => waiting[disk] = waiting.GetValueOrDefault(disk) + 1);
-                (layouts[at], begun) = (move, begun + 1);
+                layouts[at] = move;
+begun = begun + 1;
 #if CHAOS
                 layouts[at] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
                     ? new(step, plan[at], [])

@@ -41,8 +41,10 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
     /// <summary>Starts a job unless it is running, and returns its result if it has one.</summary>
     public CopyAnswer Answer(in CopyRequest request)
     {
-        var (kind, partition) = (request.Question, CopyKey.PartitionOf(request.Place));
-        var (ticket, sources) = ((long)request.Known, BitConverter.ToUInt64(request.Record.Span));
+        var kind = request.Question;
+var partition = CopyKey.PartitionOf(request.Place);
+        var ticket = (long)request.Known;
+var sources = BitConverter.ToUInt64(request.Record.Span);
         lock (_gate)
         {
             var job = _jobs.GetValueOrDefault((kind, partition));
@@ -142,7 +144,8 @@ internal sealed class PartitionJobs(CopyParts parts) : IAsyncDisposable
 
     private async Task<Compared?> CompareAsync(long partition, HolderSet holders, ulong sources, TokenBucket? pace)
     {
-        var (sum, stop) = (new Compared(0, 0, 0, IsWhole: true, Completeness.Complete), _stopping.Token);
+        var sum = new Compared(0, 0, 0, IsWhole: true, Completeness.Complete);
+var stop = _stopping.Token;
         foreach (var (at, node) in holders.Nodes.Index())
         {
             if ((sources & (1ul << at)) == 0 || at == holders.Own)

@@ -32,7 +32,8 @@ internal static class PartitionList
     /// </summary>
     public static CopyAnswer Answer(LocalCopy copy, in CopyRequest request)
     {
-        var (table, told) = (CopyKey.TableOf(request.Place), request.Record.ToArray());
+        var table = CopyKey.TableOf(request.Place);
+var told = request.Record.ToArray();
         var range = new PlaceRange(Partitions.In(table, request.Place), told[(1 + SetLength)..], told[0] == 1);
         var ranges = Enumerable.Range(0, range.IsEmpty ? 0 : CopyKey.MostPartitions)
             .Where(number => (told[1 + (number / 8)] & (1 << (number % 8))) != 0)
@@ -53,7 +54,8 @@ internal static class PartitionList
     /// <summary>Reads a response.</summary>
     public static CopyPage Read(PlaceRange range, CopyAnswer answer)
     {
-        var (isWhole, rows) = (answer.Record.Span[0] == 1, new List<KeptRow>());
+        var isWhole = answer.Record.Span[0] == 1;
+var rows = new List<KeptRow>();
         for (var rest = answer.Record.Span[1..]; CopyDump.TakeFirst(ref rest) is { } row;)
         {
             rows.Add(row);

@@ -61,7 +61,8 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
             }
 
             // A reservation covers the pages of two replicas.
-            var (longest, all) = (Pages.Max(page => page.Bytes), Pages.Sum(page => page.Bytes));
+            var longest = Pages.Max(page => page.Bytes);
+var all = Pages.Sum(page => page.Bytes);
             if (share?.TryCover(Math.Max(longest, all / 2)) == false)
             {
                 return;
@@ -75,7 +76,8 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
     /// <returns>Whether all partitions have their quorums.</returns>
     private bool Ask()
     {
-        var (wanted, isReached) = (new List<(Progress Partition, int At)>(), true);
+        var wanted = new List<(Progress Partition, int At)>();
+var isReached = true;
         for (var number = 0; number < _partitions.Length; number++)
         {
             var holders = parts.HoldersOf(CopyKey.Partition(table.Created, number));
@@ -84,7 +86,8 @@ internal sealed class PlacedPage(CopyParts parts, CopyServer server, Table table
                 _partitions[number] = new Progress(number, holders);
             }
 
-            var (one, quorum) = (_partitions[number], options.QuorumOf(holders, isWrite: false));
+            var one = _partitions[number];
+var quorum = options.QuorumOf(holders, isWrite: false);
             isReached &= quorum.IsReachedBy(one.Done);
             foreach (var at in parts.Peers.Order(holders, PeerChannel.CopyReads).Prepend(holders.Own))
             {

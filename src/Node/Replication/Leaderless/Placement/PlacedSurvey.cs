@@ -18,7 +18,8 @@ internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
     public async Task<CopyState?> CountAsync(string node, Table table, CancellationToken stop)
     {
         var held = new CopyState(0, 0, 0, IsComplete: true);
-        var (strays, left) = (held, new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of)));
+        var strays = held;
+var left = new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of));
         while (left.Count > 0)
         {
             var ranges = Enumerable.Range(0, Math.Min(PagesAtOnce, left.Count)).Select(_ => left.Dequeue()).ToList();
@@ -58,7 +59,8 @@ internal sealed class PlacedSurvey(CopyParts parts, CopyServer server)
     /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
     public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
-        var (layout, ticket) = (parts.Layouts.Of(table.Created), parts.Options.Machine.NextId());
+        var layout = parts.Layouts.Of(table.Created);
+var ticket = parts.Options.Machine.NextId();
         var layouts = layout?.Partitions ?? [];
         var all = layouts.SelectMany(one => one.Holders).Distinct().ToList();
         var answering = await AnsweringAsync(table, all, stop).ConfigureAwait(false);

@@ -75,7 +75,8 @@ internal sealed class Placement(CopyParts parts, DiskSurvey disks, PlacedSurvey 
     /// <summary>Whether a table's layout still names a disk that this node has lost.</summary>
     public bool IsRefilled(Table table)
     {
-        var (layout, own) = (parts.Layouts.Of(table.Created), parts.Layouts.Own);
+        var layout = parts.Layouts.Of(table.Created);
+var own = parts.Layouts.Own;
         return layout?.Partitions.Any(
             one => one.Holders.Any(disk => disk.Node == own.Node && disk.Id != own.Id && disk.Id != 0)) == true;
     }

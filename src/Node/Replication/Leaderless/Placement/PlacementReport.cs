@@ -52,7 +52,8 @@ internal sealed record PlacementReport(
         var n = table.Definition.Leaderless!.N!.Value;
         var members = nodes.Select(node => settings.CandidateOf(node) with { Takes = !settings.Of(node).IsFull })
             .ToList();
-        var (planner, all) = (new Planner(members, n, table.Name), layout.Partitions);
+        var planner = new Planner(members, n, table.Name);
+var all = layout.Partitions;
         var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Holders));
         var waiting = all.Where((one, at) => !one.IsMoving
             && (!plan[at].ToHashSet().SetEquals(one.Holders) || one.Holders.Any(disk => disk.Id == 0))).Count();
@@ -61,7 +62,8 @@ internal sealed record PlacementReport(
             member,
             all.Count(one => one.Holders.Contains(member.Disk)),
             all.Count(one => one.Fillers.Contains(member.Disk))));
-        var (isHeld, warnings) = (settings.Holds(layout, epoch), new List<string>());
+        var isHeld = settings.Holds(layout, epoch);
+var warnings = new List<string>();
         if (layout.IsLoading)
         {
             warnings.Add("the restore left its rows out, so it rejects requests: run 'raftctl backup load FILE'");

@@ -79,7 +79,8 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     public List<LayoutRow> ReadLayouts()
     {
         using var rows = store.Read();
-        var (now, found) = (rows.Position.Revision, new List<LayoutRow>());
+        var now = rows.Position.Revision;
+var found = new List<LayoutRow>();
         foreach (var row in rows.Range(SystemTables.Placement, KeyRange.All, now))
         {
             if (!row.Key.Span.SequenceEqual(_settingsKey))

@@ -70,7 +70,8 @@ internal sealed class StandIns(CopyParts parts)
         var others = Of(CopyKey.PartitionOf(write.Place), holders).Where(node => !IsDown(node)).Take(
             2 * holders.Copies);
         var left = new Queue<string>(holders.Own < 0 ? others.Union([parts.Options.Node]) : others);
-        var (asked, having) = (new List<Task<bool>>(), 0);
+        var asked = new List<Task<bool>>();
+var having = 0;
         Ask(Math.Max(wanted, awaited));
         while (having < awaited && asked.Count > 0 && !cancellation.IsCancellationRequested)
         {
@@ -105,8 +106,8 @@ internal sealed class StandIns(CopyParts parts)
                 .ConfigureAwait(false) is { IsDone: true };
         }
 
-        var (intake, kept) =
-            (parts.Admit(write), new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously));
+        var intake = parts.Admit(write);
+var kept = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         parts.Own.Open().Write(
             intake.Write, isWritten => kept.SetResult(isWritten && intake.Answer.IsDone), write.Length);
         return await kept.Task.ConfigureAwait(false);

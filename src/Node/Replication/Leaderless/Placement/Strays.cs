@@ -40,11 +40,13 @@ internal sealed class Strays(CopyParts parts)
     /// <summary>Makes one pass over all placed tables. Only one may run at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        var (copy, left) = (parts.Own.Open(), 0);
+        var copy = parts.Own.Open();
+var left = 0;
         var disks = new Dictionary<string, Task<CopyAnswer?>>(StringComparer.Ordinal);
         foreach (var partition in parts.Tables.Placed.SelectMany(Partitions.Of))
         {
-            var (writes, holders) = (copy.WritesIn(partition), parts.HoldersOf(partition));
+            var writes = copy.WritesIn(partition);
+var holders = parts.HoldersOf(partition);
             if (holders.Own >= 0 || holders.Nodes.IsEmpty || _empty.GetValueOrDefault(partition, -1) == writes
                 || parts.GivenUp.Blocks(CopyKey.TableOf(partition)))
             {
@@ -117,7 +119,8 @@ internal sealed class Strays(CopyParts parts)
         var removes = reached == HolderSet.First(holders.Nodes.Length);
         for (var left = PlaceRange.Of(partition); !left.IsEmpty && parts.HoldersOf(partition).Step == holders.Step;)
         {
-            var (generation, page) = (parts.Gossip.Facts.Generation, CopyPage.Read(copy, left));
+            var generation = parts.Gossip.Facts.Generation;
+var page = CopyPage.Read(copy, left);
             var brought = await Task.WhenAll(targets.Select(at => BringAsync(holders, at, page.Rows, generation, stop)))
                 .ConfigureAwait(false);
             if (brought.Contains(false))

@@ -32,7 +32,8 @@ internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
     {
         while (true)
         {
-            var (last, now) = (Volatile.Read(ref _last), Now);
+            var last = Volatile.Read(ref _last);
+var now = Now;
             // If the clock was far ahead and has been corrected, other rows don't inherit the wrong time.
             var next = last - _skew > now ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
@@ -51,8 +52,20 @@ internal sealed class CopyClock(TimeProvider time, TimeSpan skew)
     /// Adjusts a TTL that counts from a stamp, so that the row expires on time even if another clock has pushed its
     /// stamps into the future.
     /// </summary>
-    public long TtlFrom(long stamp, long ttlMs) => ttlMs == 0 ? 0
-        : ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var less ? less : 1;
+    public long TtlFrom(long stamp, long ttlMs) 
+{
+if (ttlMs == 0)
+{
+return 0;
+}
+
+if (ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var less)
+{
+return less;
+}
+
+return 1;
+}
 
     /// <summary>
     /// Whether a version has expired even if this clock is wrong, so that a write may discard it without reading it.

@@ -78,7 +78,12 @@ internal sealed class HolderQueue
     public HolderQueue(string to, PeerChannel channel, ICopyHolders holders, FolderGuard guard, TableRouter tables,
         Layouts layouts, TimeProvider time, MemoryBudget memory)
     {
-        (_to, _channel, _holders, _guard, _tables, _time) = (to, channel, holders, guard, tables, time);
+        _to = to;
+_channel = channel;
+_holders = holders;
+_guard = guard;
+_tables = tables;
+_time = time;
         _layouts = layouts;
         _memory = memory.Open(owner: $"{to}/{channel}");
         // The timers outlive the request that came first, and must not keep its trace.
@@ -106,7 +111,8 @@ internal sealed class HolderQueue
         bool hasRoom, isWell;
         lock (_gate)
         {
-            (hasRoom, isWell) = (_waiting.Count == 0 || TryReserve(_waitingBytes + request.Length), IsWell);
+            hasRoom = _waiting.Count == 0 || TryReserve(_waitingBytes + request.Length);
+isWell = IsWell;
             if (hasRoom)
             {
                 Enqueue(new Pending(request, waiter, copy));
@@ -146,7 +152,8 @@ internal sealed class HolderQueue
         List<Pending>? taken;
         lock (_gate)
         {
-            (_isTimed, _isDue) = (false, _waiting.Count > 0);
+            _isTimed = false;
+_isDue = _waiting.Count > 0;
             taken = DequeueFrame();
         }
 
@@ -252,7 +259,8 @@ internal sealed class HolderQueue
         lock (_gate)
         {
             Invariant.Holds(ReferenceEquals(_underWay, taken), "one frame is under way to a replica on a channel");
-            (_underWay, _isLate) = (null, false);
+            _underWay = null;
+_isLate = false;
             for (var at = 0; answers is not null && at < taken.Count; at++)
             {
                 if (answers[at].IsRefused(CopyRefusal.TooMuch))

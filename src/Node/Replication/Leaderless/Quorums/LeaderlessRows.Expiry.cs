@@ -18,8 +18,8 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation)
     {
         var arrivedAt = parts.Time.GetTimestamp();
-        var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
+        var place = Partitions.PlaceOf(table, key);
+var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         if ((parts.Check(table, options)
             ?? (parts.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } wrong)
         {
@@ -36,7 +36,8 @@ internal sealed partial class LeaderlessRows
             return parts.Measures.Count(new RowOutcome.Busy());
         }
 
-        var (row, now) = (parts.Measures.Read(gathered.Merged), parts.Clock.Now);
+        var row = parts.Measures.Read(gathered.Merged);
+var now = parts.Clock.Now;
         var refusal = parts.RefuseDropped(table) ?? RefuseSuperseded(gathered, options);
         refusal ??= TooFewToWrite(gathered, options);
         if (refusal is not null)

@@ -24,8 +24,8 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
     public async ValueTask<RowOutcome> ReadAsync(
         Table table, byte[] key, RowOptions options, CancellationToken cancellation)
     {
-        var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
+        var place = Partitions.PlaceOf(table, key);
+var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         var all = parts.Gossip.Holders;
         if (parts.Check(table, options) is { } beyond)
         {
@@ -61,8 +61,8 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         Table table, byte[] key, WantedWrite wanted, RowOptions options, CancellationToken cancellation)
     {
         var arrivedAt = wanted.ArrivedAt ?? parts.Time.GetTimestamp();
-        var (place, copy) =
-            (Partitions.PlaceOf(table, key), await parts.OpenAsync(table, cancellation).ConfigureAwait(false));
+        var place = Partitions.PlaceOf(table, key);
+var copy = await parts.OpenAsync(table, cancellation).ConfigureAwait(false);
         var write = Begin(table.Definition, wanted, place);
         if ((wanted.Context is not null && write.Replaced is null
             ? new RowOutcome.WrongContext()
@@ -224,7 +224,8 @@ internal sealed partial class LeaderlessRows(CopyParts parts, Quorums quorums, T
         Table table, byte[] place, ReadOnlyMemory<byte> record, QuorumRecords gathered, RowOptions options,
         CancellationToken cancellation)
     {
-        var (copy, request) = (parts.Own.Open(), CopyRequest.Write(place, record, gathered.Generation));
+        var copy = parts.Own.Open();
+var request = CopyRequest.Write(place, record, gathered.Generation);
         var spread = await quorums.SpreadAsync(copy, request, options, read: null, cancellation).ConfigureAwait(false);
         var quorum = spread.Quorum;
         if (spread.Having == 1 && quorum.All is { Own: >= 0, IsPlaced: false }

@@ -17,7 +17,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// <summary>Builds the row's new record, or a rejection.</summary>
     public Stamped Make()
     {
-        var (wanted, forms) = (write.Wanted, write.Table.Forms);
+        var wanted = write.Wanted;
+var forms = write.Table.Forms;
         var row = MergedCopy.At(known.Merged ?? MergedRow.None, write.Clock.Now);
         if (MayFollowItself(row))
         {
@@ -138,7 +139,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
     private bool StatesMoreThan(long most)
     {
-        var (wanted, stated) = (write.Wanted, 0L);
+        var wanted = write.Wanted;
+var stated = 0L;
         stated += wanted.Value is { } value && value.Length > most ? SharedLimits.Count(write.Table, value) : 0;
         foreach (var step in wanted.Steps ?? [])
         {

@@ -16,7 +16,9 @@ internal sealed class QuorumRecords
     /// <param name="records">The records by replica index; null for a replica that has not responded.</param>
     public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
-        (Quorum, Generation, _records) = (quorum, generation, records);
+        Quorum = quorum;
+Generation = generation;
+_records = records;
         var answered = 0ul;
         for (var copy = 0; copy < records.Length; copy++)
         {
@@ -24,7 +26,8 @@ internal sealed class QuorumRecords
             Merged = CopyRecord.Merge(Merged, records[copy] ?? default);
         }
 
-        (Answered, _answered) = (quorum.Count(answered), answered);
+        Answered = quorum.Count(answered);
+_answered = answered;
     }
 
     /// <summary>The quorum that was required.</summary>
@@ -67,7 +70,11 @@ internal sealed class QuorumRecords
     }
 
     /// <summary>Adds the record of a stand-in.</summary>
-    public void AddStray(ReadOnlyMemory<byte> record) => (Merged, HasStrays) = (CopyRecord.Merge(Merged, record), true);
+    public void AddStray(ReadOnlyMemory<byte> record) 
+{
+Merged = CopyRecord.Merge(Merged, record);
+HasStrays = true;
+}
 
     /// <summary>Whether a replica is known to have <see cref="Merged"/>.</summary>
     public bool HasAll(int copy) => _records[copy] is { } record && record.Span.SequenceEqual(Merged.Span);

@@ -39,7 +39,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
         var partition = CopyKey.PartitionOf(place);
         while (true)
         {
-            var (generation, all) = (parts.Gossip.Facts.Generation, parts.HoldersOf(partition));
+            var generation = parts.Gossip.Facts.Generation;
+var all = parts.HoldersOf(partition);
             var quorum = isWrite ? options.QuorumOf(all, isWrite).AtMostMajority : options.QuorumOf(all, isWrite);
 
             // With less than a majority, the clock orders the write anyway. So a replica that is being refilled still
@@ -116,7 +117,8 @@ internal sealed class Quorums(CopyParts parts, HandOff handOff)
 
             // Responses count only for the owners under which they were requested. Repeating the write is safe, because
             // merging is idempotent.
-            var (done, away) = (round.Done, round.Away & quorum.All.Current);
+            var done = round.Done;
+var away = round.Away & quorum.All.Current;
             if (parts.HoldersOf(partition).Step != quorum.All.Step)
             {
                 continue;

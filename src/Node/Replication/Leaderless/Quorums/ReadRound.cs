@@ -35,7 +35,8 @@ internal sealed class ReadRound(
         lock (_order)
         {
             var records = _records!;
-            (_records, _mine) = (null, default);
+            _records = null;
+_mine = default;
             return records;
         }
     }

@@ -57,7 +57,8 @@ internal abstract class Round(Quorum quorum, int awaited = -1) : TaskCompletionS
 
     private void Decide()
     {
-        var (ended, done) = (Volatile.Read(ref _ended), Done);
+        var ended = Volatile.Read(ref _ended);
+var done = Done;
         // A sloppy request needs one success before it stops waiting for replicas that seem down, unless the table is
         // placed and so has stand-ins.
         var given = done != 0 || quorum.All.IsPlaced ? ended | Volatile.Read(ref _down) : ended;

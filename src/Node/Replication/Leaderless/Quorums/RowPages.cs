@@ -169,7 +169,9 @@ internal sealed class RowPages(CopyParts parts, CopyServer server)
 
     private RowPage Show(KeyRange keys, PlaceRange range, CopyPage page)
     {
-        var (shown, skipped, now) = (new List<(byte[], ShownRow)>(page.Rows.Count), 0L, parts.Clock.Now);
+        var shown = new List<(byte[], ShownRow)>(page.Rows.Count);
+var skipped = 0L;
+var now = parts.Clock.Now;
         foreach (var (place, record) in page.Rows)
         {
             if (parts.Measures.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])

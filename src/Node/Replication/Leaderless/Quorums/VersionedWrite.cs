@@ -163,7 +163,8 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     private Stamped Beside(RowVersions row, RowVersion version)
     {
-        var (replaced, now) = (Replaced ?? (version.IsDelete ? row.Seen : Seen.Nothing), Clock.Now);
+        var replaced = Replaced ?? (version.IsDelete ? row.Seen : Seen.Nothing);
+var now = Clock.Now;
         var kept = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
         {

@@ -76,7 +76,8 @@ internal sealed partial class AntiEntropy(CopyParts parts, ILogger logger)
     /// <summary>Compares a partition with a node now.</summary>
     public async Task<Compared> CompareAsync(string node, long partition, bool isPaced, CancellationToken stop)
     {
-        var (begun, step) = (parts.Time.GetTimestamp(), parts.HoldersOf(partition).Step);
+        var begun = parts.Time.GetTimestamp();
+var step = parts.HoldersOf(partition).Step;
         var disk = parts.Own.Open().Origin;
         var time = parts.Clock.Now;
         var comparison = new CopyComparison(parts, node, isPaced ? parts.ComparePace : null)

@@ -117,7 +117,8 @@ internal sealed class CopyComparison(CopyParts parts, string node, TokenBucket? 
 
         var intakes = differing.Select((place, at) => parts.Admit(CopyRequest.Write(place, theirs[at].Record, generation))).ToList();
         var merged = await copy.WriteAsync(intakes.ConvertAll(intake => intake.Write)).ConfigureAwait(false);
-        var (writes, fetched) = (lacking.ConvertAll(row => CopyRequest.Write(row.Place, row.Record, generation)), 0);
+        var writes = lacking.ConvertAll(row => CopyRequest.Write(row.Place, row.Record, generation));
+var fetched = 0;
         for (var at = 0; at < merged.Length; at++)
         {
             Lower(theirs[at].Completeness);

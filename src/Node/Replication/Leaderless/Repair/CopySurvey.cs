@@ -114,7 +114,8 @@ internal sealed class CopySurvey(
     public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<ShownRow> Versions, string Context)>> FindConflictsAsync(
         Table table, ReadOnlyMemory<byte> start, int most, long mostBytes, CancellationToken stop)
     {
-        var (found, bytes) = (new List<(byte[], IReadOnlyList<ShownRow>, string)>(), 0L);
+        var found = new List<(byte[], IReadOnlyList<ShownRow>, string)>();
+var bytes = 0L;
         var from = CopyKey.Of(table.Created, start.Span);
         while (table.Definition.Conflicts.KeepsAll()
             && await FindOpenAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } places)

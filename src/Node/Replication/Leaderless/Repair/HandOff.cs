@@ -132,7 +132,9 @@ internal sealed class HandOff(CopyParts parts, Action<string> overflowed) : IAsy
     {
         var copy = parts.Own.Open();
         await copy.DrainAsync().ConfigureAwait(false);
-        var (generation, writes, count) = (parts.Gossip.Facts.Generation, new List<CopyRequest>(), 0);
+        var generation = parts.Gossip.Facts.Generation;
+var writes = new List<CopyRequest>();
+var count = 0;
         for (var bytes = 0; count < places.Count && bytes < BytesAtOnce; count++)
         {
             if (parts.HoldersOf(CopyKey.PartitionOf(places[count])).Nodes.Contains(node)

@@ -46,15 +46,17 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
         // Removing tombstones needs every member to respond. Freeing the values of expired rows needs only a majority.
         var now = AwaitsFormerDisks() ? null : await PingAsync(all, first, stop).ConfigureAwait(false);
         var agreed = now ?? await TimeOfMajorityAsync(all, first, stop).ConfigureAwait(false);
-        var (marks, kept) = (new List<ulong>(), 0L);
+        var marks = new List<ulong>();
+var kept = 0L;
         foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
         {
-            var (copy, holders) =
-                (await parts.Own.OpenAsync(table.Created).ConfigureAwait(false), parts.HoldersOf(partition));
+            var copy = await parts.Own.OpenAsync(table.Created).ConfigureAwait(false);
+var holders = parts.HoldersOf(partition);
             var swept = new Swept(all, partition, holders, parts.Check(table, default) is not null);
             for (var left = PlaceRange.Of(partition); !left.IsEmpty && holders.Own >= 0;)
             {
-                var (generation, at) = (parts.Gossip.Facts.Generation, agreed ?? parts.Clock.Now);
+                var generation = parts.Gossip.Facts.Generation;
+var at = agreed ?? parts.Clock.Now;
                 var page = CopyPage.Read(copy, left);
                 var dead = page.Rows.Where(
                     row => parts.Measures.Read(row.Record) is { } read && Tombstones.IsDead(read, at)).ToList();
@@ -130,7 +132,8 @@ internal sealed class TombstoneSweep(CopyParts parts, CopyServer server)
             return null;
         }
 
-        var (requests, floor) = (new List<CopyRequest>(), 0L);
+        var requests = new List<CopyRequest>();
+var floor = 0L;
         foreach (var (at, row) in dead.Index())
         {
             // A tombstone can go if the last pass marked it, and every replica has either the same record or none.

@@ -58,9 +58,17 @@ internal sealed class VoterGate(CopyParts parts, CopyServer server)
             LossWarnings.SilentVoter(parts.Logger, node);
         }
 
-        return isReady ? null
-            : all.Nodes.Contains(node) ? $"{node} has yet to deliver its rows of the tables without a leader: {Look}"
-            : $"{node} has yet to be filled with the rows of the tables without a leader: {Look}";
+        if (isReady)
+{
+return null;
+}
+
+if (all.Nodes.Contains(node))
+{
+return $"{node} has yet to deliver its rows of the tables without a leader: {Look}";
+}
+
+return $"{node} has yet to be filled with the rows of the tables without a leader: {Look}";
     }
 
     /// <inheritdoc cref="ICopyDuties.PrepareRemovalAsync"/>

@@ -60,7 +60,8 @@ internal static class CopyDump
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static void Take(string path, LocalCopy copy, IReadOnlyList<Table> placed)
     {
-        var (batch, bytes) = (new List<CopyWrite>(), 0L);
+        var batch = new List<CopyWrite>();
+var bytes = 0L;
         var tables = placed.ToDictionary(table => table.Created);
         foreach (var (place, record) in Read(path))
         {
@@ -69,7 +70,8 @@ internal static class CopyDump
             if (batch.Count == RowsAtOnce || bytes >= BytesAtOnce)
             {
                 copy.ApplyAsync(batch).GetAwaiter().GetResult();
-                (batch, bytes) = ([], 0);
+                batch = [];
+bytes = 0;
             }
         }
 

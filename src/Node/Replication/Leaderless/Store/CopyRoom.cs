@@ -23,7 +23,8 @@ internal sealed class CopyRoom
     /// <summary>Registers the replica with the disk budget.</summary>
     public CopyRoom(CopyParts parts)
     {
-        (_parts, _lookedAt) = (parts, parts.Time.GetTimestamp());
+        _parts = parts;
+_lookedAt = parts.Time.GetTimestamp();
         parts.Options.Budget.Add(
             () => WhileOpen(static files => files.WorkingRoom),
             room => WhileOpen(files =>
@@ -48,7 +49,8 @@ internal sealed class CopyRoom
 
     private bool GiveBack(LocalCopy copy, LeaderlessOptions options, CancellationToken stop)
     {
-        var (garbage, isLow) = (copy.Garbage, options.IsDiskLow());
+        var garbage = copy.Garbage;
+var isLow = options.IsDiskLow();
         // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
         var gain = isLow ? garbage.Replaced - _given.Replaced : garbage.Shrunk - _given.Shrunk;
         var isWorthIt = garbage.Drops != _given.Drops

@@ -154,7 +154,8 @@ internal sealed partial class LocalCopy
 
     private long Decide(CopyWrites waits, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
-        var (bytes, stored) = (0L, 0L);
+        var bytes = 0L;
+var stored = 0L;
         for (var at = 0; at < waits.Writes.Count; at++)
         {
             var (place, change) = waits.Writes[at];

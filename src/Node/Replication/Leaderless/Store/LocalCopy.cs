@@ -41,7 +41,9 @@ internal sealed partial class LocalCopy : IAsyncDisposable
 
     private LocalCopy(IRaftLog log, CopyStore store, Action<StorageException> failed, CopyMachine machine)
     {
-        (_log, _store, _failed) = (log, store, failed);
+        _log = log;
+_store = store;
+_failed = failed;
         _gaps = new KeyGaps(WritesIn);
         _machine = machine;
     }
@@ -56,7 +58,8 @@ internal sealed partial class LocalCopy : IAsyncDisposable
         string data, Action<StorageException> failed, string name = FolderName, CopyMachine? machine = null)
     {
         machine ??= CopyMachine.Real;
-        var (folder, isOpen) = (Path.Combine(data, name), false);
+        var folder = Path.Combine(data, name);
+var isOpen = false;
         var log = machine.OpenLog?.Invoke(Path.Combine(folder, "log")) ?? SegmentedLog.Open(
             Path.Combine(folder, "log"),
             new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },

@@ -65,7 +65,8 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
     /// <summary>Scans a partition to fill the index, unless that was done.</summary>
     public void Fill(LocalCopy copy, long partition, CancellationToken stop)
     {
-        var (from, to) = (CopyKey.Of(partition, []), CopyKey.Of(partition + 1, []));
+        var from = CopyKey.Of(partition, []);
+var to = CopyKey.Of(partition + 1, []);
         var lapses = Volatile.Read(ref _lapses);
         while (!IsWhole(partition) && copy.Read(from, to, 1000, 4 << 20) is { Count: > 0 } page)
         {
@@ -124,7 +125,8 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
         lock (_gate)
         {
             _places.RemoveWhere(place => CopyKey.TableOf(place) == table);
-            (_count, _bytes) = (_places.Count, _places.Sum(place => (long)Overhead + place.Length));
+            _count = _places.Count;
+_bytes = _places.Sum(place => (long)Overhead + place.Length);
             _whole.RemoveWhere(partition => CopyKey.TableOf(partition) == table);
             _overflowed.RemoveWhere(partition => CopyKey.TableOf(partition) == table);
         }
@@ -147,7 +149,8 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
             }
 
             _places.Add(place);
-            (_count, _bytes) = (_places.Count, _bytes + Overhead + place.Length);
+            _count = _places.Count;
+_bytes = _bytes + Overhead + place.Length;
             return true;
         }
     }
@@ -160,7 +163,8 @@ internal sealed class OpenRows(long mostBytes = 16 << 20)
             return false;
         }
 
-        (_count, _bytes) = (_places.Count, _bytes - Overhead - place.Length);
+        _count = _places.Count;
+_bytes = _bytes - Overhead - place.Length;
         if (_bytes < mostBytes / 2 && _overflowed.Count > 0)
         {
             // There is capacity again, so the overflowed partitions are scanned once more.
